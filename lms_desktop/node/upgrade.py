@@ -10,7 +10,7 @@ import asyncio
 import logging
 import shutil
 import sqlite3
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from functools import partial
 from pathlib import Path
@@ -124,25 +124,25 @@ async def open_storage(
         raise _no_space_error(folder)
     try:
         with ExitStack() as stack, ExitStack() as on_failure:
-            others = []
+            others: dict[Path, sqlite3.Connection] = {}
             old_ledger = None
             outdated = list(_outdated_stores(folder))
             for path, scripts in outdated:
                 if path.name == LEDGER_FILE:
                     old_ledger = _copy_schema(path, stack)
                 else:
-                    others.append(stack.enter_context(closing(sqlite3.connect(path))))
-                    _migrate_unless_corrupt(others[-1], path, scripts, _last_program(folder))
+                    others[path] = stack.enter_context(closing(sqlite3.connect(path)))
+                    _migrate_unless_corrupt(others[path], path, scripts, _last_program(folder))
             storage = LogStorage.open(folder)
             on_failure.callback(storage.db.close)  # rolls back, unlike `storage.close`
             if outdated:
-                _require_space_to_commit(folder, [storage.db, *others])
+                _require_space_to_commit(folder, {storage.path: storage.db, **others})
             are_tables_current = tables.are_current(storage.db)
             if not are_tables_current and (target := replay_target(storage.db)):
                 await replay(storage, *target, snapshot_interval, on_progress)
             migrations.record_program(storage.db)
             storage.commit()
-            for db in others:
+            for db in others.values():
                 db.commit()
             if old_ledger is not None and are_tables_current:
                 migrate_snapshot(folder, old_ledger)
@@ -155,25 +155,24 @@ async def open_storage(
         raise
 
 
-def _require_space_to_commit(folder: Path, databases: Sequence[sqlite3.Connection]) -> None:
+def _require_space_to_commit(folder: Path, databases: Mapping[Path, sqlite3.Connection]) -> None:
     """Raise `DiskFullError` unless the open transactions can all be committed and checkpointed.
 
     SQLite reports success even if the checkpoint after a commit fills the disk. The previous release would
     then refuse the ledger, and this one would have no room to commit the other databases or to start.
     """
     needed = _MIN_FREE_BYTES
-    for db in databases:
+    for path, db in databases.items():
         if db.in_transaction:
-            needed += _space_to_commit(db)
+            needed += _space_to_commit(path, db)
     if shutil.disk_usage(folder).free < needed:
         raise disk_full_error(folder / LEDGER_FILE)
 
 
-def _space_to_commit(db: sqlite3.Connection) -> int:
+def _space_to_commit(path: Path, db: sqlite3.Connection) -> int:
     """Return an upper bound for the bytes that a commit and its checkpoint add to a database's files."""
-    (file,) = db.execute("SELECT file FROM pragma_database_list WHERE name = 'main'").fetchone()
     (size,) = db.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size").fetchone()
-    growth = max(size - Path(file).stat().st_size, 0)
+    growth = max(size - path.stat().st_size, 0)
     cached = min(size, CACHE_KIB << 10)  # The other changes are already in the write-ahead log.
     return int(growth + cached)
 
