@@ -702,9 +702,11 @@ class AdministratorDashboard(TeachingDashboard):
         if overview.machines > 1:
             text = _describe_computers(overview, self.zone)
         elif overview.last_backup_ms is None and overview.was_ever_restored:
-            text = _("Everything is on this computer, with no backup since the school was restored.")
+            text = _(
+                "Everything is on this computer, with no backup on another drive since the school was restored."
+            )
         elif overview.last_backup_ms is None:
-            text = _("Everything is on this computer, with no backup yet.")
+            text = _("Everything is on this computer, with no backup on another drive.")
         else:
             age = format_time_ago(overview.last_backup_ms, self.zone, now_ms())
             text = _("Everything is on this computer. Last backup: {age}.").format(age=age)
