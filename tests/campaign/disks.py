@@ -83,7 +83,18 @@ class Disk:
     def restore_power(self) -> None:
         """Remount the disk. All processes that used it must have exited."""
         self._unmount()
+        if execute("losetup", "--associated", str(self._file)):
+            self._replace_image()
         self._mount()
+
+    def _replace_image(self) -> None:
+        """Continue on a copy of the image, because another mount namespace still holds the old device.
+
+        That device has dirty metadata in its cache, which the kernel would later write over newer blocks.
+        """
+        copy = self._file.with_suffix(".copy")
+        execute("cp", "--sparse=always", str(self._file), str(copy))
+        copy.replace(self._file)
 
     def _unmount(self) -> None:
         deadline = time.monotonic() + UNMOUNT_TIMEOUT_S

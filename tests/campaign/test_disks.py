@@ -49,6 +49,22 @@ def test_remount_works_while_another_mount_namespace_holds_the_disk(disk: Disk, 
     assert (tmp_path / "data" / "file").read_bytes() == b"written"
 
 
+def test_a_device_that_another_namespace_holds_cannot_undo_later_changes(disk: Disk, tmp_path: Path) -> None:
+    folder = tmp_path / "data"
+    holder = ["unshare", "--mount", "sh", "-c", "echo && cat"]
+    with subprocess.Popen(holder, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
+        assert other.stdout is not None
+        assert other.stdout.readline()
+        with (folder / "before").open("wb") as file:
+            os.fsync(file.fileno())  # The folder's block is now in the journal, and dirty in the cache.
+        disk.cut_power()
+        disk.restore_power()
+        (folder / "after").touch()
+        disk.restore_power()  # Remounting empties the journal, whose replay would hide the damage.
+    disk.restore_power()
+    assert {path.name for path in folder.iterdir()} == {"lost+found", "before", "after"}
+
+
 def test_a_replaced_disk_that_another_namespace_holds_cannot_write_to_its_successor(
     disk: Disk, tmp_path: Path
 ) -> None:
