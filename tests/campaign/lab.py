@@ -212,6 +212,7 @@ class Lab(DemoSchool):
         return status
 
     async def _cluster_id(self, machine: Machine) -> bytes:
+        await machine.wait_until_ready()  # It may have lost its disk in the same fault, and be starting.
         cluster_id = (await machine.link.hello()).cluster_id
         assert cluster_id is not None
         return cluster_id
