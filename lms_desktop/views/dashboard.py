@@ -703,7 +703,8 @@ class AdministratorDashboard(TeachingDashboard):
             text = _describe_computers(overview, self.zone)
         elif overview.last_backup_ms is None and overview.was_ever_restored:
             text = _(
-                "Everything is on this computer, with no backup on another drive since the school was restored."
+                "Everything is on this computer, with no backup on another drive "
+                "since the school was restored."
             )
         elif overview.last_backup_ms is None:
             text = _("Everything is on this computer, with no backup on another drive.")
