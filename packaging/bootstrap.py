@@ -251,6 +251,10 @@ def missing_system_packages(tier: str) -> list[str]:
         python = f"python3.{sys.version_info.minor}"
         if importlib.util.find_spec("ensurepip") is None:
             packages.append(f"{python}-venv")
+        # The llama.cpp wheel does not bundle OpenMP. Every set-up includes it, because the demo's launcher
+        # can add llama.cpp later, when it cannot ask for administrator rights.
+        if not ctypes.util.find_library("gomp"):
+            packages.append("libgomp1")
         tools = {"integration": INTEGRATION_PACKAGES, "all": FULL_TIER_PACKAGES}.get(tier, {})
         packages += [name for name, file in tools.items() if not (Path(file).exists() or shutil.which(name))]
         if tier == "all" and sys.base_prefix == "/usr" and not ctypes.util.find_library(python):

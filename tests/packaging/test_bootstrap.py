@@ -371,6 +371,17 @@ def test_system_libraries_are_checked_before_any_download(project: Path, tools: 
     assert not (project / ".venv").exists()
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="system packages are installed on Linux only")
+@pytest.mark.parametrize("is_installed", [False, True])
+def test_openmp_runtime_is_installed_if_missing(
+    bootstrap: ModuleType, monkeypatch: pytest.MonkeyPatch, is_installed: bool
+) -> None:
+    """Without it, the demo downloaded a language model and then could not load it."""
+    libraries = {"gomp": "libgomp.so.1"} if is_installed else {}
+    monkeypatch.setattr("ctypes.util.find_library", libraries.get)
+    assert ("libgomp1" in bootstrap.missing_system_packages("quick")) != is_installed
+
+
 def test_the_modules_that_the_script_imports_need_only_the_standard_library() -> None:
     imports = re.findall(r"from lms_desktop.* import .*", SCRIPT.read_text("utf-8"))
     assert imports
