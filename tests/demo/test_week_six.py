@@ -188,8 +188,9 @@ async def test_the_school_is_in_its_sixth_week_with_something_waiting_for_each_r
 
 @pytest.mark.slow
 @pytest.mark.real_kdf
-def test_students_have_asked_the_tutor_and_a_power_cut_only_ends_that(tmp_path: Path) -> None:
-    async def scenario(school: WeekSixSchool) -> None:
+@async_test
+async def test_students_have_asked_the_tutor_and_a_power_cut_only_ends_that(tmp_path: Path) -> None:
+    with closing(WeekSixSchool(tmp_path, ("A",), timeouts=INTERACTIVE)) as school:
         await school.seed(lambda _stage: None)
         await school.ask_sample_questions()
         yusuf = await open_session(school, "yusuf")
@@ -199,9 +200,6 @@ def test_students_have_asked_the_tutor_and_a_power_cut_only_ends_that(tmp_path: 
         )
         await school.kill(school.nodes[0])
         await school.ask_sample_questions()
-
-    with closing(WeekSixSchool(tmp_path, ("A",), timeouts=INTERACTIVE)) as school:
-        asyncio.run(scenario(school))
 
 
 async def find_course(session: Session, content: Course) -> int:

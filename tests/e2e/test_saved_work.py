@@ -125,8 +125,10 @@ async def test_restored_access_survives_a_recovery_a_second_reset_and_a_restore(
 
 
 @pytest.mark.slow
-def test_work_outlives_every_storage_node_that_received_it(lab: Classroom, tmp_path: Path) -> None:
-    async def run(events: Events) -> None:
+@async_test
+async def test_work_outlives_every_storage_node_that_received_it(lab: Classroom, tmp_path: Path) -> None:
+    with ExitStack() as cleanup:
+        events = Events(lab, tmp_path, cleanup)
         a, b, c = lab.school.nodes
         b.stop()
         readers = [await work(lab) for work in (quiz_answer, typed_answer, workspace_file)]
@@ -147,9 +149,6 @@ def test_work_outlives_every_storage_node_that_received_it(lab: Classroom, tmp_p
         b.kill()
         student = await sign_in(lab.school, "mia", voters[-1])
         assert [await read(student) for read in readers] == [TEXT] * 3
-
-    with ExitStack() as cleanup:
-        asyncio.run(run(Events(lab, tmp_path, cleanup)))
 
 
 @async_test

@@ -108,10 +108,11 @@ async def test_node_that_lacks_an_autosave_says_so_and_so_does_its_backup(
 
 
 @pytest.mark.slow
-def test_backup_on_a_workstation_fetches_the_autosaves_first(lab: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_backup_on_a_workstation_fetches_the_autosaves_first(lab: Classroom, tmp_path: Path) -> None:
     (node,) = create_demo_nodes(tmp_path, ("W",))
 
-    async def run() -> None:
+    with closing(node):
         value = await writer(lab.students[0]).sign(b"answer")
         await put_value(lab.students[0], value)
         await node.restart()
@@ -121,9 +122,6 @@ def test_backup_on_a_workstation_fetches_the_autosaves_first(lab: Classroom, tmp
         assert stored(lab, node) == set()
         assert (await back_up(await sign_in(lab.school, "ines", node), tmp_path)).contents.missing == 0
         assert stored(lab, node) == {value.raw}
-
-    with closing(node):
-        asyncio.run(run())
 
 
 @async_test

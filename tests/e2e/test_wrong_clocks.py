@@ -1,6 +1,5 @@
 """Saved work survives clocks that are twelve years wrong, their correction, and a long holiday."""
 
-import asyncio
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -163,12 +162,13 @@ async def test_saves_after_a_correction_win_over_those_from_the_wrong_future(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("error_ms", [TWELVE_YEARS, -TWELVE_YEARS])
-def test_work_from_a_workstation_with_a_wrong_clock_arrives_without_an_election(
+@async_test
+async def test_work_from_a_workstation_with_a_wrong_clock_arrives_without_an_election(
     lab: Classroom, clock: Path, tmp_path: Path, error_ms: int
 ) -> None:
     (node,) = create_demo_nodes(tmp_path, ("W",), command=node_command(clock_file=str(clock)))
 
-    async def run() -> None:
+    with closing(node):
         term = (await lab.admin.status()).term
         set_clock(clock, error_ms)
         await node.restart()
@@ -183,9 +183,6 @@ def test_work_from_a_workstation_with_a_wrong_clock_arrives_without_an_election(
         node.kill()
         assert (await open_answer(lab, lab.students[0])).answer.text == TEXT
         assert (await lab.admin.status()).term == term
-
-    with closing(node):
-        asyncio.run(run())
 
 
 @async_test

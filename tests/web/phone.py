@@ -6,7 +6,7 @@ Tests can fill its storage and cut its connection at a chosen request.
 import asyncio
 import contextlib
 import random
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass, field
 
 import msgspec
@@ -145,22 +145,6 @@ async def paired_phone(classroom: Classroom, limits: GatewayLimits | None = None
         async with phone.tab(await phone.link()) as app:
             assert app.status.state == "online", app.status
         yield phone
-
-
-def with_phone(
-    classroom: Classroom, scenario: Callable[[Phone], Awaitable[None]], limits: GatewayLimits | None = None
-) -> None:
-    """Run a scenario with a phone that the first student has paired."""
-
-    async def run() -> None:
-        async with open_home(classroom, limits) as home:
-            phone = Phone(home, classroom)
-            await phone.student.link.call(CatchUp())
-            async with phone.tab(await phone.link()) as app:
-                assert app.status.state == "online", app.status
-            await scenario(phone)
-
-    asyncio.run(run())
 
 
 async def failure(app: App) -> UploadStatus:

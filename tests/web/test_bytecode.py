@@ -1,7 +1,6 @@
 """The page's Python is shipped as bytecode, without the modules that it cannot need."""
 
 import ast
-import asyncio
 import io
 import json
 import shutil
@@ -110,7 +109,8 @@ async def test_modules_that_are_imported_on_demand_work(
 
 
 @pytest.mark.slow
-def test_the_page_runs_from_sources_if_it_is_built_without_nodejs(
+@async_test
+async def test_the_page_runs_from_sources_if_it_is_built_without_nodejs(
     classroom: Classroom, site: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     shutil.copytree(site.with_name("downloads"), tmp_path / "web" / "downloads")
@@ -120,12 +120,9 @@ def test_the_page_runs_from_sources_if_it_is_built_without_nodejs(
     monkeypatch.undo()
     assert not builder.has_bytecode(plain)
 
-    async def run() -> None:
+    with GatewayProcess(classroom.school.nodes[0].data, plain) as gateway:
         await enable_gateway(classroom.admin, gateway.url)
         async with open_phone(tmp_path / "profile") as phone:
             page = await phone.new_page()
             await page.goto((await offer_pairing(classroom.students[0], label="Phone")).url)
             await expect(page.get_by_test_id("due").get_by_role("link")).to_have_count(1)
-
-    with GatewayProcess(classroom.school.nodes[0].data, plain) as gateway:
-        asyncio.run(run())

@@ -34,7 +34,7 @@ from tests.support.paper.returned_scripts import (
 )
 from tests.support.paper.scripts import give_script, page_jpeg, upload_page
 from tests.web.chromium import open_phone, see, tap
-from tests.web.phone import Phone, paired_phone, with_phone
+from tests.web.phone import paired_phone
 from tests.web.round_trips import count_round_trips
 from tests.web.tab import Tab, lose_confirmation
 
@@ -169,8 +169,9 @@ async def test_a_request_about_a_question_is_sent_once_and_answered(classroom: C
 
 
 @pytest.mark.slow
-def test_a_request_at_night_waits_at_school(lab: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_request_at_night_waits_at_school(lab: Classroom) -> None:
+    async with paired_phone(lab) as phone:
         work = await add_paper_assignment(lab.instructor, lab.course)
         await release_grade(lab.instructor, work, phone.student.person.number, 1500)
         async with phone.tab() as app:
@@ -180,8 +181,6 @@ def test_a_request_at_night_waits_at_school(lab: Classroom) -> None:
                 node.kill()
             await tab.press("Send", subject=tab.find("value", "Whole grade"), text="Why?")
             assert "1 request has reached the school" in tab.root.text
-
-    with_phone(lab, scenario)
 
 
 @async_test

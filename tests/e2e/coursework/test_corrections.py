@@ -1,6 +1,5 @@
 """Correcting the copies of a posted item."""
 
-import asyncio
 from collections.abc import Awaitable
 from contextlib import ExitStack
 from dataclasses import dataclass
@@ -437,10 +436,12 @@ async def test_corrections_wait_for_a_quorum(lab: Classroom) -> None:
 
 
 @pytest.mark.slow
-def test_links_survive_a_recovery_a_new_key_and_a_restore_until_they_are_erased(
+@async_test
+async def test_links_survive_a_recovery_a_new_key_and_a_restore_until_they_are_erased(
     omar: Teacher, classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def scenario(events: Events) -> None:
+    with ExitStack() as cleanup:
+        events = Events(classroom, tmp_path, cleanup)
         school = classroom.school
         await omar.publish(PAGE)
         async with abandoned_history(classroom):
@@ -476,6 +477,3 @@ def test_links_survive_a_recovery_a_new_key_and_a_restore_until_they_are_erased(
             admin, entries=[row.position for row in rows if row.kind == RecordSave.KIND], reason="Asked"
         )
         assert await load_linked_item(omar.session, omar.home, ITEM) is None
-
-    with ExitStack() as cleanup:
-        asyncio.run(scenario(Events(classroom, tmp_path, cleanup)))

@@ -19,13 +19,15 @@ from lms_desktop.school.machines.machines import list_machines, list_tokens
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, create_classroom, sign_in, submit_file
 from tests.node.launcher import node_command
+from tests.support.async_tests import async_test
 from tests.support.machines.guest_machines import boot
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow
 
 
-def test_large_snapshots_are_reported_until_the_guests_have_become_members(tmp_path: Path) -> None:
+@async_test
+async def test_large_snapshots_are_reported_until_the_guests_have_become_members(tmp_path: Path) -> None:
     command = node_command(snapshot_interval=10, large_snapshot_bytes=1_000)
     school = DemoSchool(tmp_path / "school", ("A",), command=command)
     (voter,) = school.nodes
@@ -33,7 +35,7 @@ def test_large_snapshots_are_reported_until_the_guests_have_become_members(tmp_p
     computer.data.mkdir(parents=True)
     file = computer.data / PROVISIONING_FILE
 
-    async def run() -> None:
+    with closing(school), closing(computer):
         room = await create_classroom(school)
         await machines.create_provisioning_file(room.admin, destination=file, guests=True)
         (guest_token,) = [row for row in await room.admin.query(list_tokens) if row.is_guest_token]
@@ -76,17 +78,15 @@ def test_large_snapshots_are_reported_until_the_guests_have_become_members(tmp_p
 
         await eventually(is_cleared)
 
-    with closing(school), closing(computer):
-        asyncio.run(run())
 
-
-def test_clone_joins_with_the_provisioning_file_if_the_originals_key_is_refused(
+@async_test
+async def test_clone_joins_with_the_provisioning_file_if_the_originals_key_is_refused(
     classroom: Classroom, tmp_path: Path
 ) -> None:
     command = (*node_command(fake_hardware=True), "--laptop", "on")
     original, clone = create_demo_nodes(tmp_path, ("B", "C"), command=command)
 
-    async def run() -> None:
+    with closing(original), closing(clone):
         file = await machines.create_provisioning_file(classroom.admin, destination=tmp_path / "room.json")
         original.data.mkdir(parents=True)
         shutil.copy(file, original.data / PROVISIONING_FILE)
@@ -103,6 +103,3 @@ def test_clone_joins_with_the_provisioning_file_if_the_originals_key_is_refused(
         await machines.remove_machine(classroom.admin, machine=number)
         await boot(clone)
         assert [row.name for row in await classroom.admin.query(list_machines) if row.active] == ["A", "C"]
-
-    with closing(original), closing(clone):
-        asyncio.run(run())

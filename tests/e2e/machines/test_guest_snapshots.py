@@ -1,6 +1,5 @@
 """A guest that starts from a snapshot does everything but recovery and backups."""
 
-import asyncio
 from contextlib import closing
 from pathlib import Path
 
@@ -24,13 +23,15 @@ from lms_desktop.school.tutor.tutor import list_author_exchanges, list_conversat
 from tests.client import pdfs
 from tests.e2e.lab import create_classroom, sign_in, submit_file
 from tests.node.launcher import node_command
+from tests.support.async_tests import async_test
 from tests.support.machines.guest_machines import boot
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow
 
 
-def test_guest_reads_and_erases_what_predates_its_snapshot(tmp_path: Path) -> None:
+@async_test
+async def test_guest_reads_and_erases_what_predates_its_snapshot(tmp_path: Path) -> None:
     school = DemoSchool(tmp_path / "school", ("A",))
     (voter,), (guest,) = school.nodes, create_demo_nodes(tmp_path / "guest", ("G",))
     voter.command = node_command(snapshot_interval=10)
@@ -38,7 +39,7 @@ def test_guest_reads_and_erases_what_predates_its_snapshot(tmp_path: Path) -> No
     async def is_in_step() -> bool:
         return (await guest.status()).digest == (await voter.status()).digest
 
-    async def run() -> None:
+    with closing(school), closing(guest):
         classroom = await create_classroom(school)
         (student,), course = classroom.students, classroom.course
         await submit_file(student, classroom.assignment, pdfs.sample(tmp_path), until=ItemState.ACCEPTED)
@@ -83,6 +84,3 @@ def test_guest_reads_and_erases_what_predates_its_snapshot(tmp_path: Path) -> No
         assert local.question == "What is a square?"
         with pytest.raises(NodeRequestError, match="guest computer"):
             await guest.link.call(StartRepair(bytes(32), classroom.admin.cluster_id))
-
-    with closing(school), closing(guest):
-        asyncio.run(run())

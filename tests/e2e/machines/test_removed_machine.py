@@ -1,6 +1,5 @@
 """A removed machine reports its removal, keeps its outbox and can rejoin."""
 
-import asyncio
 import shutil
 from pathlib import Path
 
@@ -13,14 +12,16 @@ from lms_desktop.client.submissions import submit
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.node.recovery.archive import permit_rejoin
 from tests.client import pdfs
-from tests.e2e.lab import Classroom, temporary_classroom
+from tests.e2e.lab import temporary_classroom
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow
 
 
-def test_removed_machine_reports_removal_and_syncs_after_rejoining(tmp_path: Path) -> None:
-    async def run(classroom: Classroom) -> None:
+@async_test
+async def test_removed_machine_reports_removal_and_syncs_after_rejoining(tmp_path: Path) -> None:
+    async with temporary_classroom(tmp_path, ("A", "B", "C")) as classroom:
         *_, computer = classroom.school.nodes
         mia = classroom.students[0]
 
@@ -70,9 +71,3 @@ def test_removed_machine_reports_removal_and_syncs_after_rejoining(tmp_path: Pat
         shutil.copy(file, computer.data / PROVISIONING_FILE)
         await computer.restart()
         await eventually(lambda: has_rejoined(second))
-
-    async def scenario() -> None:
-        async with temporary_classroom(tmp_path, ("A", "B", "C")) as classroom:
-            await run(classroom)
-
-    asyncio.run(scenario())

@@ -79,14 +79,17 @@ async def grade_and_release(classroom: Classroom, assignment: int, points: int) 
 
 
 @pytest.mark.parametrize("username", ["ines", pytest.param("", id="kit", marks=pytest.mark.slow)])
-def test_machine_from_an_earlier_epoch_raises_an_alarm_and_can_rejoin(tmp_path: Path, username: str) -> None:
+@async_test
+async def test_machine_from_an_earlier_epoch_raises_an_alarm_and_can_rejoin(
+    tmp_path: Path, username: str
+) -> None:
     """The old machine keeps running during a restore elsewhere. The epochs stay separate until it rejoins."""
     school = DemoSchool(tmp_path / "lab", ("A",))
     (d,) = create_demo_nodes(tmp_path / "new", ("D",))
     share = tmp_path / "share"
     share.mkdir()
 
-    async def run() -> None:
+    try:
         admin = await school.create_cluster()
         (a,) = school.nodes
         await back_up(admin, share)
@@ -127,9 +130,6 @@ def test_machine_from_an_earlier_epoch_raises_an_alarm_and_can_rejoin(tmp_path: 
         assert {"ledger.db", "machine.key", "school.json"} <= {path.name for path in aside.iterdir()}
         rows = (await machines.load_overview(restored_admin)).machines
         assert sorted(row.role for row in rows if row.name == "A") == ["learner", "removed"]
-
-    try:
-        asyncio.run(run())
     finally:
         school.close()
         d.close()

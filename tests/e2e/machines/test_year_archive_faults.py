@@ -1,6 +1,5 @@
 """Year archives with restarts, new computers, disaster recovery, real FAT drives and modified apps."""
 
-import asyncio
 import shutil
 from contextlib import closing
 from pathlib import Path
@@ -178,7 +177,8 @@ async def test_a_student_cannot_fill_the_drives_by_repeating_a_chunk(
 
 
 @pytest.mark.slow
-def test_an_outbox_does_not_try_to_send_freed_files_to_new_storage_nodes(
+@async_test
+async def test_an_outbox_does_not_try_to_send_freed_files_to_new_storage_nodes(
     classroom: Classroom, tmp_path: Path
 ) -> None:
     (first,) = classroom.school.nodes
@@ -188,7 +188,7 @@ def test_an_outbox_does_not_try_to_send_freed_files_to_new_storage_nodes(
         items = await first.link.call(ListOutbox(None))
         return all(item.finished for item in items) and not (await first.status()).unsynced
 
-    async def scenario() -> None:
+    with closing(second), closing(third):
         year = await teach_and_finish(classroom, tmp_path)
         await archive_year(classroom.admin, year.id, tmp_path)
         wait_until_freed(first)
@@ -197,15 +197,13 @@ def test_an_outbox_does_not_try_to_send_freed_files_to_new_storage_nodes(
         await wait_for_voters((first, second, third))
         await eventually(is_synced)
 
-    with closing(second), closing(third):
-        asyncio.run(scenario())
-
 
 @pytest.mark.slow
-def test_a_computer_that_cannot_attach_keeps_the_work_that_it_may_resend(
+@async_test
+async def test_a_computer_that_cannot_attach_keeps_the_work_that_it_may_resend(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def scenario(node: DemoNode) -> None:
+    with closing(create_demo_nodes(tmp_path / "new", ("G",))[0]) as node:
         year_id = await start_year(classroom)
         await join(classroom, node, as_guest=True)
         student = await session_at(classroom.school, node, classroom.students[0].person.username)
@@ -229,9 +227,6 @@ def test_a_computer_that_cannot_attach_keeps_the_work_that_it_may_resend(
             await get_manifest(node.link, own)
         node.stop()
         assert has_blob(node, own)
-
-    with closing(create_demo_nodes(tmp_path / "new", ("G",))[0]) as node:
-        asyncio.run(scenario(node))
 
 
 @pytest.mark.slow

@@ -23,7 +23,7 @@ from lms_desktop.client.machines.year_space import load_year_space
 from lms_desktop.client.personal_data.export import export_student_data
 from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions.receipts import load_receipt
-from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
+from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.gateway.errors import error_reply
 from lms_desktop.protocol.local import ListMachines
 from lms_desktop.school.courses.courses import CourseArchive
@@ -235,10 +235,12 @@ async def test_a_missing_file_is_not_freed_and_an_archive_can_supply_it(
 
 
 @pytest.mark.slow
-def test_an_earlier_backup_restores_the_files_that_were_archived_since(
+@async_test
+async def test_an_earlier_backup_restores_the_files_that_were_archived_since(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def scenario(node: DemoNode) -> None:
+    (node,) = create_demo_nodes(tmp_path / "new", ("N",))
+    with contextlib.closing(node):
         year = await teach_and_finish(classroom, tmp_path)
         drive = two_drives(tmp_path)[0]
         await back_up(classroom.admin, drive)
@@ -249,10 +251,6 @@ def test_an_earlier_backup_restores_the_files_that_were_archived_since(
         key = read_recovery_key(classroom.school.folder / "recovery-kit.pdf")
         await restore_latest(node, drive, key, classroom.passphrase("ines"))
         assert [has_blob(node, version.manifest) for version in year.versions] == [True, True]
-
-    (node,) = create_demo_nodes(tmp_path / "new", ("N",))
-    with contextlib.closing(node):
-        asyncio.run(scenario(node))
 
 
 @async_test

@@ -254,13 +254,14 @@ async def test_decisions_lost_in_a_disaster_recovery_are_restored(classroom: Cla
 
 
 @pytest.mark.slow
-def test_decisions_survive_a_restore(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_decisions_survive_a_restore(classroom: Classroom, tmp_path: Path) -> None:
     school = classroom.school
     (node,) = create_demo_nodes(tmp_path, ("new",), command=school.nodes[0].command)
     share = tmp_path / "share"
     share.mkdir()
 
-    async def run() -> None:
+    with closing(node):
         test = await set_quiz(classroom)
         await test.grade_mia()
         await back_up(classroom.admin, share)
@@ -270,9 +271,6 @@ def test_decisions_survive_a_restore(classroom: Classroom, tmp_path: Path) -> No
         await restore_latest(node, share, key, classroom.passphrase("ines"))
         results = await QuizScorer(await sign_in(school, "omar", node), test.quiz.assignment).load()
         assert results.all_counted()[test.mia].total == 350
-
-    with closing(node):
-        asyncio.run(run())
 
 
 @pytest.mark.slow

@@ -3,7 +3,6 @@
 `access_model` has the policy. A record that it does not expect fails the test, because the kit opens it.
 """
 
-import asyncio
 import random
 from collections.abc import Awaitable, Callable
 from contextlib import ExitStack, closing
@@ -40,6 +39,7 @@ from lms_desktop.trust.keyring import RecoveryKey
 from tests.e2e.lab import COURSE, Classroom, new_assignment, submit_file
 from tests.e2e.people.access_model import Account, Attacker, Credential, Ledger, Team
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.async_tests import async_test
 from tests.support.courses.attendance import mark_lesson
 from tests.support.paper.returned_scripts import release_grade
 from tests.support.people.accounts import add_instructor, change_passphrase, reset
@@ -370,10 +370,12 @@ async def succeeds(action: Awaitable[object]) -> bool:
 
 
 @pytest.mark.parametrize(("restores", "events"), [(1, 5), pytest.param(2, 15, marks=pytest.mark.slow)])
-def test_every_key_opens_exactly_what_the_policy_allows(
+@async_test
+async def test_every_key_opens_exactly_what_the_policy_allows(
     classroom: Classroom, tmp_path: Path, seed: int, restores: int, events: int
 ) -> None:
-    async def run(simulation: Simulation) -> None:
+    with ExitStack() as cleanup:
+        simulation = Simulation(classroom, tmp_path, cleanup, seed)
         await simulation.start()
         await simulation.run_rare_events()
         for _restore in range(restores):
@@ -381,6 +383,3 @@ def test_every_key_opens_exactly_what_the_policy_allows(
             await simulation.run_random_events(events)
             await simulation.restore()
             await simulation.run_random_events(events)
-
-    with ExitStack() as cleanup:
-        asyncio.run(run(Simulation(classroom, tmp_path, cleanup, seed)))

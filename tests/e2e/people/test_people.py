@@ -213,12 +213,13 @@ async def test_users_with_a_duplicate_username_can_sign_in_and_be_renamed(tmp_pa
 
 
 @pytest.mark.slow
-def test_stopped_import_of_10_000_rows_resumes_and_then_changes_nothing(tmp_path: Path) -> None:
+@async_test
+async def test_stopped_import_of_10_000_rows_resumes_and_then_changes_nothing(tmp_path: Path) -> None:
     school, path = DemoSchool(tmp_path / "school", ("A",)), tmp_path / "school.csv"
     rows = (f"{'Kim Lee' if n % 20 else '#REF!'},s{n}@x.org,Year {n % 3}\n" for n in range(10_000))
     path.write_text("Name,Email,Class\n" + "".join(rows), "utf-8")
 
-    async def run() -> None:
+    try:
         admin = await school.create_cluster()
         (table,) = await importer.open_roster(path)
         options = RosterOptions(Role.STUDENT)
@@ -239,9 +240,6 @@ def test_stopped_import_of_10_000_rows_resumes_and_then_changes_nothing(tmp_path
         )
         plan = await importer.preview_table(admin, table, options)
         assert (plan.new, plan.changed, plan.departed) == ([], [], [])
-
-    try:
-        asyncio.run(run())
     finally:
         school.close()
 

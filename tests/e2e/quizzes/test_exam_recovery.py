@@ -131,35 +131,33 @@ async def test_checkpoint_keeps_an_upload_until_it_is_submitted_or_erased(
 
 
 @pytest.mark.slow
-def test_autosaves_survive_a_recovery_that_lost_their_start(classroom: Classroom) -> None:
+@async_test
+async def test_autosaves_survive_a_recovery_that_lost_their_start(classroom: Classroom) -> None:
     school, numbers = classroom.school, [student.person.number for student in classroom.students]
 
-    async def run() -> None:
-        quiz = await open_exam(classroom.instructor, classroom.course)
-        async with abandoned_history(classroom):
-            await proctoring.start_sitting(classroom.instructor, quiz, numbers)
-            for student, text in zip(classroom.students, ("continued", "collected"), strict=True):
-                attempt = await start_attempt(student, quiz.assignment)
-                write_essay(attempt, text)
-                await attempt.tick()
-        await wait_for_quorum(classroom.admin, True)
-        staff, student = [await sign_in(school, name) for name in ("omar", "mia")]
-        for session in classroom.students:
-            await drain_outbox(session)  # The starts are resent, and rejected for lack of a sitting.
-        live = await proctoring.load_live_attempts(staff, quiz)
-        assert [attempt.is_start_missing for attempt in live] == [True, True]
+    quiz = await open_exam(classroom.instructor, classroom.course)
+    async with abandoned_history(classroom):
+        await proctoring.start_sitting(classroom.instructor, quiz, numbers)
+        for student, text in zip(classroom.students, ("continued", "collected"), strict=True):
+            attempt = await start_attempt(student, quiz.assignment)
+            write_essay(attempt, text)
+            await attempt.tick()
+    await wait_for_quorum(classroom.admin, True)
+    staff, student = [await sign_in(school, name) for name in ("omar", "mia")]
+    for session in classroom.students:
+        await drain_outbox(session)  # The starts are resent, and rejected for lack of a sitting.
+    live = await proctoring.load_live_attempts(staff, quiz)
+    assert [attempt.is_start_missing for attempt in live] == [True, True]
 
-        await proctoring.start_sitting(staff, quiz, numbers[:1])
-        attempt = await start_attempt(student, quiz.assignment)
-        await student.wait_for_outcome(await attempt.submit(), "")
-        await collect_attempts(staff, quiz, await load_attempt_histories(staff, quiz))
-        histories = await load_attempt_histories(staff, quiz)
-        assert [(texts(history), history.is_start_missing) for history in histories if history.submitted] == [
-            (["continued"], False),
-            (["collected"], True),
-        ]
-
-    asyncio.run(run())
+    await proctoring.start_sitting(staff, quiz, numbers[:1])
+    attempt = await start_attempt(student, quiz.assignment)
+    await student.wait_for_outcome(await attempt.submit(), "")
+    await collect_attempts(staff, quiz, await load_attempt_histories(staff, quiz))
+    histories = await load_attempt_histories(staff, quiz)
+    assert [(texts(history), history.is_start_missing) for history in histories if history.submitted] == [
+        (["continued"], False),
+        (["collected"], True),
+    ]
 
 
 @async_test

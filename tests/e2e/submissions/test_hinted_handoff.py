@@ -14,16 +14,18 @@ from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.views.submissions.sync_status import sync_state_text
 from tests.client import pdfs
 from tests.e2e.lab import create_classroom, submit_file
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow
 
 
-def test_submission_survives_loss_of_its_machine_without_quorum(tmp_path: Path) -> None:
+@async_test
+async def test_submission_survives_loss_of_its_machine_without_quorum(tmp_path: Path) -> None:
     school = DemoSchool(tmp_path, ("A", "B", "C"))
     (d,) = create_demo_nodes(tmp_path / "fourth", ("D",))
 
-    async def run() -> None:
+    try:
         classroom = await create_classroom(school)
         a, b, c = school.nodes
         await wait_for_voters(school.nodes)
@@ -70,9 +72,6 @@ def test_submission_survives_loss_of_its_machine_without_quorum(tmp_path: Path) 
             return bool(page.versions)
 
         await eventually(arrived, timeout_s=90)
-
-    try:
-        asyncio.run(run())
     finally:
         school.close()
         d.close()

@@ -93,39 +93,35 @@ class KillTrigger:
         for victim in VICTIMS
     ],
 )
-def test_crash_neither_loses_nor_duplicates_a_submission(
+@async_test
+async def test_crash_neither_loses_nor_duplicates_a_submission(
     faulty_lab: Classroom, tmp_path: Path, victim: str, point: str
 ) -> None:
     seed = SEED + 10 * VICTIMS.index(victim) + CRASH_POINTS.index(point)
     skip = random.Random(seed).randrange(CHUNKS) if point == "chunk-stored" else 0
     print(f"seed {seed}: killing the {victim} at {point} after {skip} hits")
 
-    async def run() -> None:
-        assignment, path = await new_assignment(faulty_lab), _large_pdf(tmp_path, seed)
-        nodes = await _roles(faulty_lab)
-        watched = victim if victim in ("leader", "follower") else "follower"
-        trigger = KillTrigger(nodes[watched if point in STORAGE_NODE_POINTS else "student"], point, skip)
-        if victim == "app":
-            await _killed_app(faulty_lab, assignment, path, trigger)
-            return
-        student = faulty_lab.students[0]
-        machine = nodes[victim]
-        prepared = await submit.prepare_submission(student, assignment=assignment, paths=[path])
-        assert machine.pid is not None
-        trigger.arm(machine.pid)
-        submit_task = asyncio.create_task(
-            submit.submit_files(student, assignment=assignment, prepared=prepared)
-        )
+    assignment, path = await new_assignment(faulty_lab), _large_pdf(tmp_path, seed)
+    nodes = await _roles(faulty_lab)
+    watched = victim if victim in ("leader", "follower") else "follower"
+    trigger = KillTrigger(nodes[watched if point in STORAGE_NODE_POINTS else "student"], point, skip)
+    if victim == "app":
+        await _killed_app(faulty_lab, assignment, path, trigger)
+        return
+    student = faulty_lab.students[0]
+    machine = nodes[victim]
+    prepared = await submit.prepare_submission(student, assignment=assignment, paths=[path])
+    assert machine.pid is not None
+    trigger.arm(machine.pid)
+    submit_task = asyncio.create_task(submit.submit_files(student, assignment=assignment, prepared=prepared))
 
-        async def dead() -> bool:
-            return not machine.is_alive
+    async def dead() -> bool:
+        return not machine.is_alive
 
-        await eventually(dead)
-        assert trigger.has_fired
-        await machine.restart()
-        await assert_submitted_once(faulty_lab, student, assignment, await submit_task, path)
-
-    asyncio.run(run())
+    await eventually(dead)
+    assert trigger.has_fired
+    await machine.restart()
+    await assert_submitted_once(faulty_lab, student, assignment, await submit_task, path)
 
 
 async def _killed_app(lab: Classroom, assignment: int, path: Path, trigger: KillTrigger) -> None:

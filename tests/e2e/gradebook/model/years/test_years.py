@@ -1,6 +1,5 @@
 """A small school's records stay right for three years. CONTRIBUTING.md explains how to play other stories."""
 
-import asyncio
 from pathlib import Path
 
 import pytest
@@ -26,10 +25,12 @@ async def test_three_years_match_the_oracle(tmp_path: Path, seed: int) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("offset", range(1, SEEDS + 1))
-def test_further_seeds_match_the_oracle(tmp_path: Path, seed: int, offset: int) -> None:
-    asyncio.run(simulate(tmp_path, write_story(seed + offset)))
+@async_test
+async def test_further_seeds_match_the_oracle(tmp_path: Path, seed: int, offset: int) -> None:
+    await simulate(tmp_path, write_story(seed + offset))
 
 
 @pytest.mark.slow
-def test_a_school_that_follows_the_guides_matches_the_oracle(tmp_path: Path, seed: int) -> None:
-    asyncio.run(simulate(tmp_path, write_story(seed, follows_guides=True)))
+@async_test
+async def test_a_school_that_follows_the_guides_matches_the_oracle(tmp_path: Path, seed: int) -> None:
+    await simulate(tmp_path, write_story(seed, follows_guides=True))
