@@ -30,6 +30,8 @@ from tests.support.polling import eventually
 MOUNT_POINT = "/srv/keep"
 DATA = f"{MOUNT_POINT}/lms-desktop"
 STANDARD_DATA = "var/lib/lms-desktop"
+CACHE = f"{STANDARD_DATA}/.cache"
+MODEL_CACHE = f"{CACHE}/lms-desktop/search-models"
 PROGRAM = "/usr/bin/lms-desktop"
 PREPARE = ("sh", "-c", "set -a; . /etc/default/lms-desktop; exec /usr/libexec/lms-desktop/prepare")
 AS_SERVICE = ("setpriv", "--reuid=lms-desktop", "--regid=lms-desktop", "--clear-groups", "env", "-i")
@@ -91,8 +93,13 @@ def assert_frozen_computer_keeps_its_data(image: OverlayRoot, folder: Path) -> N
 
 
 def _files_written(root: OverlayRoot) -> set[str]:
-    """Return what this boot has put on the frozen disk. The provisioning file only changes its owner."""
-    return root.changes() - {STANDARD_DATA, f"{STANDARD_DATA}/provision.json", MOUNT_POINT.lstrip("/")}
+    """Return what this boot has put on the frozen disk, and must not lose.
+
+    The provisioning file only changes its owner. The tutor rebuilds its model cache after each boot.
+    """
+    folders = {STANDARD_DATA, CACHE, f"{CACHE}/lms-desktop", MOUNT_POINT.lstrip("/")}
+    written = root.changes() - folders - {f"{STANDARD_DATA}/provision.json"}
+    return {path for path in written if not Path(path).is_relative_to(MODEL_CACHE)}
 
 
 def _has_snapshot(node: DemoNode) -> bool:
