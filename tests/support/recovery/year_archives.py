@@ -8,7 +8,7 @@ from lms_desktop.client.machines import year_archives
 from lms_desktop.client.machines.year_archives import LoadedArchive, VerifiedCopies
 from lms_desktop.client.session import Session
 from lms_desktop.system import drives
-from tests.support.recovery.waits import pass_wait
+from tests.support.recovery.waits import finish_earlier_counts, pass_wait
 
 
 def ignore_progress(step: str, done: int, total: int) -> None:
@@ -38,6 +38,7 @@ async def archive_year(admin: Session, year_id: int, folder: Path) -> VerifiedCo
     """Write a year's archive and let the waiting period pass. Nodes delete its files shortly afterwards."""
     copies = await write_copies(admin, year_id, folder)
     await year_archives.free_year_files(admin, copies)
+    finish_earlier_counts(admin)
     await pass_wait(admin)
     return copies
 
