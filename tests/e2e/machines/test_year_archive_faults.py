@@ -44,6 +44,7 @@ from tests.support.courses.course_items import add_material
 from tests.support.grades.terms import define_terms
 from tests.support.machines.drives import mounted_fat, needs_fat
 from tests.support.polling import eventually, until
+from tests.support.quizzes.exam_attempts import wait_for_quorum
 from tests.support.recovery.backups import back_up, repair_school
 from tests.support.recovery.drills import back_up_folder
 from tests.support.recovery.orphans import grading_row, session_at, wait_for_lost_changes
@@ -259,6 +260,7 @@ async def test_an_archive_supplies_work_that_a_disaster_recovery_lost(lab: Class
     lost = await wait_for_lost_changes(lab.instructor, 2)
     await wait_for_lost_changes(await session_at(school, c), 2)
     admin = await session_at(school, c, lab.admin.person.username)
+    await wait_for_quorum(admin, True)
     assert (await attach_year(admin, year_id, tmp_path)).files == copies.files
     (version,) = await eventually(lambda: lab.instructor.query(list_assignment_submissions, lab.assignment))
     assert await read_work(lab, version) == WORK

@@ -13,8 +13,10 @@ from lms_desktop.client.courses.terms import load_closed_terms, load_terms
 from lms_desktop.client.courses.years import finish_year, load_years
 from lms_desktop.client.report_cards.closing import close_terms
 from lms_desktop.client.waits import load_waiting_changes
+from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.submissions.submissions import list_assignment_submissions
 from lms_desktop.school.waits import list_waits
 from lms_desktop.school.year_archives import YearFilesFree
 from lms_desktop.school.years import SchoolYear
@@ -22,6 +24,7 @@ from lms_desktop.views.machines import drive_picker
 from lms_desktop.views.machines.year_archives import ArchiveYearDialog, AttachYearDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.row_menu import RowMenu
+from tests.e2e.lab import has_blob
 from tests.support.grades.terms import define_terms
 from tests.support.machines.drives import show_as_removable
 from tests.support.recovery.waits import pass_wait
@@ -162,7 +165,7 @@ def test_courses_with_one_title_can_be_told_apart_when_attaching(open_app: Calla
 
 
 def test_receipt_and_grading_page_say_where_archived_work_is(
-    open_app: Callable[..., Actor], tmp_path: Path
+    school: DemoSchool, open_app: Callable[..., Actor], tmp_path: Path
 ) -> None:
     ines = open_app("A").sign_in("ines")
     year = finish_first_year(ines)
@@ -170,6 +173,10 @@ def test_receipt_and_grading_page_say_where_archived_work_is(
     mia = open_app("B").sign_in("mia")
     mia.press("nav.grades")
     work = max(mia.page.table.rows.rows, key=lambda row: row.submitted or 0)
+    versions = ines.run(ines.page.session.query(list_assignment_submissions, work.assignment))
+    ines.wait_until(
+        lambda: not any(has_blob(node, version.manifest) for node in school.nodes for version in versions)
+    )
     mia.page.table.select(work.assignment)
     mia.wait_for_text("RECEIPT")
     omar = open_app("C").sign_in("omar")
