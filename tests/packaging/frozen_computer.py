@@ -93,9 +93,10 @@ def assert_frozen_computer_keeps_its_data(image: OverlayRoot, folder: Path) -> N
 
 
 def _files_written(root: OverlayRoot) -> set[str]:
-    """Return what this boot has put on the frozen disk, and must not lose.
+    """Return the paths that this boot wrote to the frozen disk, which the next boot discards.
 
-    The provisioning file only changes its owner. The tutor rebuilds its model cache after each boot.
+    Two harmless changes are left out: the provisioning file gets a new owner, and the tutor rebuilds its
+    model cache after each boot.
     """
     folders = {STANDARD_DATA, CACHE, f"{CACHE}/lms-desktop", MOUNT_POINT.lstrip("/")}
     written = root.changes() - folders - {f"{STANDARD_DATA}/provision.json"}

@@ -260,7 +260,7 @@ async def test_an_archive_supplies_work_that_a_disaster_recovery_lost(lab: Class
     lost = await wait_for_lost_changes(lab.instructor, 2)
     await wait_for_lost_changes(await session_at(school, c), 2)
     admin = await session_at(school, c, lab.admin.person.username)
-    await wait_for_quorum(admin, True)
+    await wait_for_quorum(admin, expected=True)
     assert (await attach_year(admin, year_id, tmp_path)).files == copies.files
     (version,) = await eventually(lambda: lab.instructor.query(list_assignment_submissions, lab.assignment))
     assert await read_work(lab, version) == WORK

@@ -27,9 +27,11 @@ async def pass_wait(session: Session) -> None:
 
 
 def finish_earlier_counts(session: Session) -> None:
-    """Finish the counts of ended waits, which a newer storage node repeats before it deletes any file.
+    """Mark the waiting periods of files that were freed earlier as elapsed on every node.
 
-    This opens the node's ledger, which SQLite cannot do for a node in another mount namespace.
+    A storage node that is newer than such a period, as after a restore, waits through it again before it
+    deletes any freed file. This function opens the node's ledger, so the node must be in this process's
+    mount namespace.
     """
     data_dir = _data_dir(session)
     with closing(sqlite3.connect(f"{(data_dir / LEDGER_FILE).as_uri()}?mode=ro", uri=True)) as db:
