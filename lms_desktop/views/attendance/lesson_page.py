@@ -46,7 +46,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.layouts import FlowLayout
-from lms_desktop.views.widgets.notice_area import ContentWithNotices
+from lms_desktop.views.widgets.notice_area import ContentWithNotices, critical
 from lms_desktop.views.widgets.notifications import ToastAction
 
 SIGNED_IN_POLL_MS = 15_000
@@ -112,7 +112,8 @@ class LessonPage(Page):
                 stretch=2,
             )
         )
-        self.set_content(ContentWithNotices(self._form, self._disputes, self._elsewhere, self._notice))
+        notices = (critical(self._disputes), self._elsewhere, self._notice)
+        self.set_content(ContentWithNotices(self._form, *notices))
         shortcut(self, "Ctrl+S", self._save_sheet)
         self._poll_timer = QTimer(self, interval=SIGNED_IN_POLL_MS)
         self._poll_timer.timeout.connect(self._poll_signed_in)

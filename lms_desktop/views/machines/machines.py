@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from PySide6.QtCore import QTimer
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QSizePolicy, QWidget
 
 from lms_desktop.client.formatting import format_size, format_time_ago, now_ms
 from lms_desktop.client.machines import machines as api
@@ -43,7 +43,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
 from lms_desktop.views.widgets.layouts import FlowLayout
-from lms_desktop.views.widgets.notice_area import ContentWithNotices
+from lms_desktop.views.widgets.notice_area import ContentWithNotices, critical
 from lms_desktop.views.widgets.row_menu import RowMenu, menu_column
 from lms_desktop.views.widgets.tables import Column, Table
 
@@ -171,7 +171,7 @@ class MachinesPage(Page):
             title, FlowLayout(check, menu_button("machines.more", _("&More"), entries), provision), stretch=1
         )
 
-    def _build_notices(self) -> tuple[LayoutItem, ...]:
+    def _build_notices(self) -> tuple[QWidget, ...]:
         """Create the banners and the buttons that appear only when something needs attention."""
         self._dismiss_button = button(
             _("&Dismiss missing files"),
@@ -202,13 +202,14 @@ class MachinesPage(Page):
         self._repair_button = button(
             _("Repair the sc&hool ..."), "machines.repair", icon_name="alert", on_click=self._open_repair
         )
+        self._repair_button.setSizePolicy(QSizePolicy.Policy.Maximum, QSizePolicy.Policy.Fixed)
         self._repair_button.hide()
         return (
-            self._alarm,
+            critical(self._alarm),
             self._storage_warning,
             self.space.forecast,
             self._divergence,
-            hbox(self._repair_button, None),
+            self._repair_button,
             self._clock,
             self._tutor,
             self._stopped,

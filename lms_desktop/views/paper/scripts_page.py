@@ -42,7 +42,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.fields import dropped_paths
 from lms_desktop.views.widgets.layouts import FlowLayout
-from lms_desktop.views.widgets.notice_area import ContentWithNotices
+from lms_desktop.views.widgets.notice_area import ContentWithNotices, critical
 from lms_desktop.views.widgets.notifications import ToastAction
 
 THUMBNAIL_SIDE = 184  # pixels, enough at 200% scale
@@ -136,7 +136,7 @@ class ScriptsPage(Page):
             stretch=2,
         )
         self.setMinimumHeight(MIN_HEIGHT)
-        self.set_content(ContentWithNotices(wrap_layout(content), self._outdated, self._notice))
+        self.set_content(ContentWithNotices(wrap_layout(content), critical(self._outdated), self._notice))
         self.setAcceptDrops(True)
         if self._job is not None:
             self._job.on_change = self._on_import_changed

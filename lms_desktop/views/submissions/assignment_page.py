@@ -82,7 +82,7 @@ from lms_desktop.views.widgets.dialogs import choose_file
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.layouts import FlowLayout, MasonryLayout, ProseLayout
 from lms_desktop.views.widgets.lists import ListCard
-from lms_desktop.views.widgets.notice_area import ContentWithNotices
+from lms_desktop.views.widgets.notice_area import ContentWithNotices, critical
 
 MIN_COLUMN_LINES = 17
 """The narrowest column, in line heights, so that large text gets a single column."""
@@ -147,12 +147,12 @@ class AssignmentPage(Page):
         self._requested_post = route.item or 0
         self.workspace_panel = self.submit_panel.workspace
         banners = (
-            *self.submit_panel.notices,
+            *map(critical, self.submit_panel.notices),
             self._notice,
             self._collected_banner,
-            self._conflict_banner,
+            critical(self._conflict_banner),
             self._rewrap_banner,
-            self._claims_banner,
+            critical(self._claims_banner),
             self._exemption_banner,
             self._extension_banner,
             self._late_policy_banner,

@@ -11,7 +11,8 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.views.courses.material_dialogs import MaterialFilesDialog
 from lms_desktop.views.machines.machine_dialogs import ProvisioningDialog
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.widgets.common import Banner
+from lms_desktop.views.widgets.common import Banner, find_ancestor
+from lms_desktop.views.widgets.notice_area import ContentWithNotices
 from tests.views.accessibility import find_interactive_widgets
 from tests.views.actor import Actor
 from tests.views.barrier import wait_for_layout
@@ -20,12 +21,19 @@ from tests.views.sample_courses import publish
 from tests.views.widgets.positions import Controls
 
 
+def is_on_visible_part(banner: Banner) -> bool:
+    """Return whether showing the banner would display it. An empty notice area is itself hidden."""
+    parent = banner.parentWidget()
+    page = find_ancestor(banner, ContentWithNotices)
+    return (page if page is not None and page._area.isAncestorOf(banner) else parent).isVisible()
+
+
 def find_disturbances(actor: Actor, root: QWidget) -> list[str]:
     """Show each hidden banner in turn, and describe those that move a control or are out of view."""
     actor.run(wait_for_layout())
     tops = {control: control.mapToGlobal(QPoint()).y() for control in find_interactive_widgets(root)}
     hidden = [banner for banner in root.findChildren(Banner) if banner.isHidden()]
-    banners = [banner for banner in hidden if banner.parentWidget().isVisible()]
+    banners = [banner for banner in hidden if is_on_visible_part(banner)]
     assert banners
     problems = []
     for number, banner in enumerate(banners):
