@@ -10,7 +10,7 @@ from lms_desktop.client.connection.link import Event
 from lms_desktop.client.errors import ClientError, NodeUnreachableError, SchoolOfflineError, SignedOutError
 from lms_desktop.client.session import CommandRef, Session, WriteResult, rejection_error
 from lms_desktop.i18n import _
-from lms_desktop.protocol.local import ItemChanged, ItemState, OutboxItem
+from lms_desktop.protocol.local import CatchUp, ItemChanged, ItemState, OutboxItem
 from lms_desktop.school.schema import Command
 
 SETTLE_TIMEOUT_S = 300.0
@@ -160,6 +160,18 @@ async def require_online(session: Session) -> None:
     """Raise `offline_error` unless the cluster has a quorum."""
     if not (await session.status()).quorum:
         raise offline_error()
+
+
+async def catch_up(session: Session) -> bool:
+    """Wait until this computer has everything that the school has committed. Return False without a quorum.
+
+    Raises:
+        NodeRequestError: It did not catch up in time.
+    """
+    if not (await session.status()).quorum:
+        return False
+    await session.link.call(CatchUp())
+    return True
 
 
 def require_committed(sent: WriteResult) -> int:

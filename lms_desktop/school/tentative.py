@@ -2,7 +2,8 @@
 
 A command is *tentative* while it waits in the outbox and is applied only to its author's queries
 (`node.tentative_reads`). That suits edits. It does not suit anything that the app reports as a fact about
-other people or computers, so submissions, releases, scripts, signed cards, accounts and keys are not listed.
+other people or computers, so submissions, releases, scripts, issued grades, signed cards, accounts and keys
+are not listed.
 """
 
 from typing import Final
@@ -80,11 +81,8 @@ _RECORDS: Final = (
     quiz_records.QuizAnswerKey,
     quiz_records.QuizMark,
     rubrics.AssignmentRubric,
-    term_reports.IssuedGrade,
     term_reports.SubjectCoefficient,
-    term_reports.TermCorrection,
     term_reports.TermDraft,
-    term_reports.TermReport,
     term_reports.TutorComment,
 )
 _KINDS: Final = frozenset(command.KIND for command in _COMMANDS)

@@ -321,7 +321,7 @@ async def finish_year(session: Session, year_id: int, *, finished: bool = True) 
         CommandRejectedError: The user is not an administrator.
     """
     if finished:
-        await require_synced(session)
+        await require_synced(session, needs_quorum=True)
     await settle_outbox(session)
     await commit(session, await session.send(YearFinish(year_id, finished), label=_("School calendar")))
 

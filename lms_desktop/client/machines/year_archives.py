@@ -24,6 +24,7 @@ from lms_desktop.backup.year_archive import (
     ArchivedChunk,
     ArchiveInventory,
 )
+from lms_desktop.client.audit.orphans import list_lost_files
 from lms_desktop.client.batch import BatchWrite, commit, require_online, send_all
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.connection.node_client import NodeClient
@@ -31,7 +32,6 @@ from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInpu
 from lms_desktop.client.files.blobs import fetch_blob, get_chunk, get_manifest
 from lms_desktop.client.formatting import format_size
 from lms_desktop.client.machines.machines import load_free_space
-from lms_desktop.client.machines.orphans import list_lost_files
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.protocol.local import ListMachines, ListOutbox, PutChunk, PutManifest

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from msgspec.structs import asdict, astuple
 
+from lms_desktop.client.audit.orphans import list_orphans
 from lms_desktop.client.courses.drafts import decode_content
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.keys.encryption import (
@@ -16,7 +17,6 @@ from lms_desktop.client.keys.encryption import (
     PostContent,
     QuestionContent,
 )
-from lms_desktop.client.machines.orphans import list_orphans
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import CountOrphans

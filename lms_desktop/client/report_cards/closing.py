@@ -4,9 +4,9 @@ from collections import Counter
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 
-from lms_desktop.client.batch import commit, require_online
+from lms_desktop.client.batch import catch_up, commit, require_online
 from lms_desktop.client.courses.course import list_courses
-from lms_desktop.client.courses.sync_guard import require_synced
+from lms_desktop.client.courses.sync_guard import describe_lost_changes, require_synced
 from lms_desktop.client.courses.terms import load_closed_terms
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files.file_names import summarize_names
@@ -28,14 +28,13 @@ async def close_terms(session: Session, terms: Sequence[SchoolTerm]) -> None:
 
     Raises:
         SchoolOfflineError: There is no quorum.
-        InvalidInputError: Changes to grades are waiting to sync.
+        InvalidInputError: Changes to grades are waiting to sync, or the user's are lost.
         CommandRejectedError: The user is not an administrator.
     """
     closed = await load_closed_terms(session)
     term_ids = tuple(term.id for term in terms if term.id not in closed and not term.deleted)
     if term_ids:
-        await require_synced(session)
-        await require_online(session)
+        await require_synced(session, needs_quorum=True)
         await commit(session, await session.send(TermClose(term_ids), label=_("Close term")))
 
 
@@ -93,6 +92,7 @@ async def describe_unfinished(session: Session, terms: Sequence[SchoolTerm]) -> 
 
     In a course that the user cannot read, it only counts the assignments' unreleased grades, of any term.
     """
+    await catch_up(session)
     unresolved: dict[tuple[int, int], UnresolvedWork] = {}
     for term in terms:
         for work in await load_unresolved(session, term):  # Later terms repeat the earlier terms' work.
@@ -105,4 +105,5 @@ async def describe_unfinished(session: Session, terms: Sequence[SchoolTerm]) -> 
             text = ngettext("{title}: {n} unreleased grade", "{title}: {n} unreleased grades", count)
             others.append(text.format(title=row.content.title, n=count))
     own = describe_unresolved(list(unresolved.values()))
-    return f"{own}\n{summarize_names(others, shown=MAX_WARNED)}".strip()
+    lost = await describe_lost_changes(session)
+    return "\n".join(filter(None, (*lost, own, summarize_names(others, shown=MAX_WARNED))))

@@ -10,7 +10,7 @@ from msgspec.structs import astuple, replace
 
 from lms_desktop.client.batch import BatchResult, BatchWrite, send_all, wait_for_all
 from lms_desktop.client.connection.link import reads_committed
-from lms_desktop.client.courses.sync_guard import require_synced
+from lms_desktop.client.courses.sync_guard import describe_lost_changes, require_synced
 from lms_desktop.client.courses.terms import load_closed_terms
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.book import Gradebook
@@ -24,7 +24,6 @@ from lms_desktop.client.records import (
     load_records,
     prepare_save,
     save_record,
-    version_to_replace,
 )
 from lms_desktop.client.report_cards.card_table import report_mark
 from lms_desktop.client.report_cards.drafts import (
@@ -68,15 +67,12 @@ from lms_desktop.school.report_cards.term_reports import (
     list_term_students,
 )
 from lms_desktop.school.report_cards.tutor_groups import TuteeRow
-from lms_desktop.school.tentative import is_tentative
 
 
 class IssueState(Enum):
     """Where a student's term grade stands."""
 
     NOT_ISSUED = auto()
-    WAITING = auto()
-    """The grade has been issued, but is still waiting in this computer's outbox."""
     ISSUED = auto()
     OUT_OF_DATE = auto()
     CONFLICT = auto()
@@ -89,7 +85,7 @@ class TermLine:
     Attributes:
         is_expected: They took the course at the end of the term.
         figures: The student's current totals and attendance, or None if a grade cannot be decrypted.
-        issued: The report that the tutor group has, or gets after syncing.
+        issued: The report that the tutor group has.
         replaced: A colleague's report that `issued` replaced unseen.
         unresolved: The student's work that staff should settle first.
         corrections: What was issued after the term was closed, oldest first.
@@ -108,13 +104,8 @@ class TermLine:
         return self.tutee.student
 
     @property
-    def is_waiting(self) -> bool:
-        """Whether `issued` has yet to sync."""
-        return self.issued is not None and is_tentative(self.issued.row.position)
-
-    @property
     def latest(self) -> TermReport | None:
-        """The report that the tutor group has, or is about to get."""
+        """The report that the tutor group has."""
         return self.issued.content if self.issued else None
 
     @property
@@ -200,7 +191,7 @@ class TermSheet:
     def rival(self, line: TermLine) -> RivalText | None:
         """Return the colleague's text that conflicts with `text`, if any."""
         draft = None if self.is_final(line) else self.drafts.rival(line.student)
-        if line.replaced is None or line.is_waiting:
+        if line.replaced is None:
             return draft
         issued = RivalText(line.replaced.row.author_name, _text_of(line.replaced.content))
         return draft or issued
@@ -245,7 +236,7 @@ class TermSheet:
         They were saved after it was issued, for example on a laptop that was offline. A total that differs
         only because of new settings is not mentioned.
         """
-        if not self.is_closed or line.issued is None or line.is_waiting:
+        if not self.is_closed or line.issued is None:
             return []
         row = line.issued.row
         old = line.issued.content
@@ -275,7 +266,7 @@ class TermSheet:
             return IssueState.NOT_ISSUED
         if self.changes(line):
             return IssueState.OUT_OF_DATE
-        return IssueState.WAITING if line.is_waiting else IssueState.ISSUED
+        return IssueState.ISSUED
 
     def due_lines(self) -> list[TermLine]:
         """Return what "Issue all" sends: out-of-date grades, and the expected ones that are not issued."""
@@ -366,14 +357,15 @@ async def load_term_sheet(
     groups = {line.tutee.tutor_group for line in lines} - {0}
     recipients = {group: await describe_tutor_group(session, group) for group in sorted(groups)}
     (style_row,) = await session.query(get_card_style, term.id)
+    lost = await describe_lost_changes(session, [course])
     return TermSheet(
         course=figures.course,
         term=term,
         lines=tuple(lines),
         drafts=drafts,
         recipients=recipients,
-        warnings=figures.warnings,
-        notes=figures.notes,
+        warnings=(*lost, *figures.warnings),
+        notes=(*lost, *figures.notes),
         figures=figures,
         style=style_row.style,
         is_closed=term.id in await load_closed_terms(session),
@@ -448,7 +440,7 @@ async def _find_outdated(
 
 
 async def issue_reports(session: Session, sheet: TermSheet, lines: Sequence[TermLine]) -> BatchResult:
-    """Issue these students' grades exactly as `sheet` shows them. Without a quorum they wait in the outbox.
+    """Issue these students' grades exactly as `sheet` shows them.
 
     It resolves the conflicts that `sheet` shows. A student whose tutor group has changed since is rejected.
     In a closed term, only a grade that was never issued can be, and it is recorded as a correction.
@@ -456,6 +448,7 @@ async def issue_reports(session: Session, sheet: TermSheet, lines: Sequence[Term
     Raises:
         InvalidInputError: One of them has an obstacle, or their marks have changed or are waiting to sync.
             Nothing was issued.
+        SchoolOfflineError: There is no quorum, so this computer may have missed a corrected mark.
     """
     reports = [_build_report(sheet, line) for line in lines]
     await _require_current(session, sheet, lines)
@@ -468,8 +461,8 @@ async def issue_reports(session: Session, sheet: TermSheet, lines: Sequence[Term
 
 @reads_committed
 async def _require_current(session: Session, sheet: TermSheet, lines: Sequence[TermLine]) -> None:
-    """Refuse while changes wait, and if they have synced or been rejected since `sheet` was loaded."""
-    await require_synced(session, [sheet.course.course], issued_term_id=sheet.term.id)
+    """Catch up with the school, and refuse unless `sheet` still shows its figures."""
+    await require_synced(session, [sheet.course.course], needs_quorum=True)
     if not sheet.is_closed and sheet.term.id in await load_closed_terms(session):
         return  # The ledger will reject the reports, and say that the term is closed.
     current = await load_figures(session, course=sheet.course.course, term=sheet.term)
@@ -479,7 +472,15 @@ async def _require_current(session: Session, sheet: TermSheet, lines: Sequence[T
             _("The course's grading settings have just changed."),
             hint=_("Go back to Term grades, check them and try again."),
         )
+    versions = await _load_versions(session, sheet.course.course, sheet.term)
     for line in lines:
+        issued = versions[line.student]
+        if (issued[-1].row.item if issued else None) != line.latest_id:
+            raise InvalidInputError(
+                _("This student's term grade has just been issued or withdrawn elsewhere."),
+                location=line.tutee.name,
+                hint=_("Go back to Term grades, check them and try again."),
+            )
         unresolved = {work.item.id for work in current.unresolved if work.student == line.student}
         unseen = unresolved - {work.item.id for work in line.unresolved}
         if unseen or current.students.get(line.student) != line.figures:
@@ -573,7 +574,7 @@ async def _prepare(
 ) -> tuple[BatchWrite, BatchWrite]:
     """Return the commands for a report and for its student's copy, which must be built in this order."""
     address = RecordAddress(sheet.course.course, 0, line.student, sheet.term.id)
-    replaces = version_to_replace(line.issued.row) if line.issued else None
+    replaces = line.latest_id
     encrypt = await prepare_save(session, report, address, replaces, release=False)
     build_copy = await _prepare_copy(session, address, report)
     report_id = 0
@@ -625,7 +626,7 @@ async def share_issued_grades(session: Session, book: Gradebook) -> None:
 async def withdraw_reports(
     session: Session, sheet: TermSheet, lines: Sequence[TermLine]
 ) -> list[WriteResult]:
-    """Withdraw these students' issued or waiting grades. Comments stay as drafts. Signed cards stay too.
+    """Withdraw these students' issued grades. Comments stay as drafts. Signed cards stay too.
 
     In a closed term, a grade's corrections are withdrawn, and its original report counts again.
 

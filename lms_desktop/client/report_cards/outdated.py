@@ -7,7 +7,9 @@ by what every computer can see: whether a grade or the grading scheme is newer t
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
+from lms_desktop.client.batch import catch_up
 from lms_desktop.client.courses.course import get_course
+from lms_desktop.client.courses.sync_guard import describe_lost_changes
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.gradebook.loading import GradebookLoader
 from lms_desktop.client.report_cards.class_cards import CardLine, CardSheet
@@ -20,8 +22,9 @@ from lms_desktop.school.submissions.submission_status import list_gradebook_stat
 
 
 async def describe_outdated(session: Session, sheet: CardSheet, lines: Sequence[CardLine]) -> list[str]:
-    """Return a sentence for each subject whose grades for these students may be out of date."""
-    sentences = []
+    """Return a sentence about lost changes, and one for each subject whose grades may be out of date."""
+    await catch_up(session)
+    sentences = await describe_lost_changes(session, sheet.course_ids)
     for course_id, subject in sheet.subjects.items():
         if names := [line.tutee.name for line in await find_outdated(session, sheet, course_id, lines)]:
             text = _("{course} ({teachers}): the grades of {names} may be out of date.")

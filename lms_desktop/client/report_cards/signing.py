@@ -84,8 +84,7 @@ async def sign_cards(
         elif obstacle := sheet.obstacle(line):
             result.skipped.append((line.tutee.name, obstacle))
         else:
-            await require_synced(session, sheet.course_ids)
-            await require_online(session)
+            await require_synced(session, sheet.course_ids, needs_quorum=True)
             try:
                 card, file = await _build_card(session, sheet, line)
                 result.cards.append((line, await _store_card(session, sheet, line, card, file)))

@@ -62,7 +62,6 @@ SIDE_WIDTH = 400
 ISSUE_DIALOG_WIDTH = 640
 _STATES = {
     IssueState.NOT_ISSUED: (N_("Not issued"), ""),
-    IssueState.WAITING: (N_("Pending"), "accent"),
     IssueState.ISSUED: (N_("Up to date"), "success"),
     IssueState.OUT_OF_DATE: (N_("Out of date"), "warning"),
     IssueState.CONFLICT: (N_("Conflict"), "danger"),
@@ -477,7 +476,7 @@ def _describe_late_changes(sheet: TermSheet, line: TermLine) -> list[str]:
 
 
 def _describe_replaced(line: TermLine) -> str:
-    if line.replaced is None or line.issued is None or line.is_waiting:
+    if line.replaced is None or line.issued is None:
         return ""
     other = line.replaced.content
     text = _(

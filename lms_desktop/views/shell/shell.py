@@ -804,7 +804,8 @@ class Shell(QWidget):
         self._has_lost_entries = status.majority_rollback is not None
         role = self.session.person.role
         self.status_banner.set_message(
-            global_warning_text(self.session.checkpoints.warning(), status, role), "warning"
+            global_warning_text(self.session.checkpoints.warning(), status, role, self.session.zone),
+            "warning",
         )
         self._update_conditions()
 

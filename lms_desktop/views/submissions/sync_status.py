@@ -17,7 +17,7 @@ from lms_desktop.client.audit.rejections import list_unrecorded_rejections, load
 from lms_desktop.client.connection.transfers import TransferMeter
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.user_folder import with_restart_warning
-from lms_desktop.client.formatting import format_time_ago, now_ms
+from lms_desktop.client.formatting import format_deadline, format_time_ago, now_ms
 from lms_desktop.client.key_sharing.rewrap import list_pending_rewraps
 from lms_desktop.client.key_sharing.rewrap_requests import request_rewraps
 from lms_desktop.client.session import Role, Session
@@ -233,7 +233,9 @@ def rollback_warning_text(machine: str, *, is_local: bool, role: Role) -> str:
     return " ".join(lines)
 
 
-def global_warning_text(stale_warning: str, status: NodeStatus, role: Role = Role.STUDENT) -> str:
+def global_warning_text(
+    stale_warning: str, status: NodeStatus, role: Role = Role.STUDENT, zone: str = "UTC"
+) -> str:
     """Return the warning for the status bar, or an empty string.
 
     In order of priority: a cluster rollback; `stale_warning`, which says that this machine's data is older
@@ -245,9 +247,13 @@ def global_warning_text(stale_warning: str, status: NodeStatus, role: Role = Rol
         )
     if status.is_halted:
         return status.offline_message
-    if status.quorum_shortfall and status.offline_files and role is not Role.STUDENT:
-        return stale_warning or _("You are offline. Your changes will sync when you reconnect to the school.")
-    return stale_warning or status.offline_message
+    if stale_warning or role is Role.STUDENT or status.is_removed or not status.quorum_shortfall:
+        return stale_warning or status.offline_message
+    offline = status.offline_message
+    if status.offline_files:
+        offline = _("You are offline. Your changes will sync when you reconnect to the school.")
+    when = format_deadline(status.timestamp_ms, zone)
+    return f"{offline} {_('This computer last synced a change on {when}.').format(when=when)}"
 
 
 def offline_badge(files: OfflineFiles) -> tuple[str, str]:

@@ -321,7 +321,6 @@ def test_an_offline_grade_is_held_if_its_course_was_archived_meanwhile(classroom
         await year.issue()
         await laptop.leave()
         away = await laptop.restart_offline()
-        await issue_all(away, classroom.course, year.term, {classroom.students[0]: ReportText("50")})
         await grade(away, classroom.assignment, classroom.students[0].person.number, 1000)
         await laptop.leave()
         await close_terms(classroom.admin, [year.term])

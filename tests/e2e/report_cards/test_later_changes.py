@@ -15,6 +15,7 @@ from lms_desktop.client.audit import erasure
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.courses import course, staff
 from lms_desktop.client.courses.course import archive_course
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook import editing, grade_transfers
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_manual_column
@@ -188,7 +189,10 @@ async def test_the_tutor_is_told_when_two_teachers_issued_different_grades(class
     await staff.set_staff(omar, course=classroom.course, people=(omar.person.number, ana.person.number))
     unaware = await year.grades(ana)
     await issue_all(omar, classroom.course, year.term, {classroom.students[0]: ReportText("A", "")})
-    await issuing.issue_reports(ana, unaware, unaware.lines)  # They agree on Yusuf.
+    with pytest.raises(InvalidInputError, match="just been issued"):
+        await issuing.issue_reports(ana, unaware, unaware.lines)
+    with patch.object(issuing, "_require_current"):  # Both pass the check at the same moment.
+        await issuing.issue_reports(ana, unaware, unaware.lines)  # They agree on Yusuf.
     assert f"issued different grades for {mia.name} (Testing)." in (await year.cards()).warning
     book = await load_gradebook(omar, course=classroom.course)
     assert await issuing.count_outdated(omar, book) == {year.term: 1}
@@ -200,7 +204,7 @@ async def test_the_tutor_is_told_when_two_teachers_issued_different_grades(class
 
 
 @async_test
-async def test_without_a_quorum_marks_show_on_the_student_page_and_a_waiting_grade_can_be_withdrawn(
+async def test_without_a_quorum_marks_show_on_the_student_page_and_an_issued_grade_can_be_withdrawn(
     classroom: Classroom,
     laptop: Laptop,
 ) -> None:
@@ -209,7 +213,6 @@ async def test_without_a_quorum_marks_show_on_the_student_page_and_a_waiting_gra
     await year.issue()
     await laptop.leave()
     away = await laptop.restart_offline()
-    await issue_all(away, classroom.course, year.term, {classroom.students[0]: ReportText("50")})
     today = await school_today(away)
     for number in (1, 2):
         sent = await mark_lesson(away, classroom.course, LessonKey(today, number), {mia: Mark.ABSENT})

@@ -61,7 +61,7 @@ from tests.support.async_tests import async_test
 from tests.support.courses.attendance import mark_lesson
 from tests.support.grades.gradebook import add_column, paste, release, set_scheme
 from tests.support.grades.report_cards import add_tutor_group, issue_all, release_all
-from tests.support.grades.terms import define_terms, finish_current_year
+from tests.support.grades.terms import finish_current_year
 from tests.support.polling import eventually
 from tests.support.recovery.backups import back_up, restore_school
 from tests.support.recovery.orphans import abandoned_history
@@ -399,55 +399,21 @@ async def test_typed_comments_survive_and_rival_ones_are_shown(classroom: Classr
     assert (theirs.text(mia), theirs.rival(mia)) == (rival.text, None)
 
 
-@pytest.mark.slow
 @async_test
-async def test_co_teachers_who_issue_without_a_quorum_see_the_conflict(lab: Classroom) -> None:
-    omar = lab.instructor
-    mia = lab.students[0]
-    ines = lab.admin
-    await staff.set_staff(omar, course=lab.course, people=(omar.person.number, ines.person.number))
-    year = Year(lab, ines, await add_tutor_group(ines, ines, [mia]), await define_terms(ines))
-    office, second, classroom = lab.school.nodes
-    omar = await sign_in(lab.school, "omar", classroom)
-    applied = (await office.status()).applied
-
-    async def has_caught_up() -> bool:
-        return (await classroom.status()).applied >= applied
-
-    async def is_offline() -> bool:
-        return not (await omar.status()).quorum
-
-    await eventually(has_caught_up)
-    office.stop()  # After a crash, it might not know that the new terms were committed.
-    second.kill()
-    await eventually(is_offline)
-    await issue_all(omar, lab.course, year.term, {mia: ReportText("B", "")})
-    classroom.kill()
-    await office.restart()
-    await issue_all(ines, lab.course, year.term, {mia: ReportText("A", "")})
-    sheet = await year.grades(ines)
-    assert sheet.state(sheet.lines[0]) is IssueState.WAITING
-    cards = await year.cards()
-    with pytest.raises(InvalidInputError, match="waiting to sync"):
-        await signing.sign_cards(ines, cards, cards.lines)
-    await classroom.restart()
-
-    async def has_synced() -> bool:
-        if await omar.uncommitted_ids() or await ines.uncommitted_ids():
-            return False
-        return (await office.status()).applied == (await classroom.status()).applied
-
-    await eventually(has_synced)
-    for teacher in (ines, omar):
+async def test_co_teachers_who_issue_at_the_same_moment_see_the_conflict(classroom: Classroom) -> None:
+    year = await start_year(classroom)
+    omar = classroom.instructor
+    await staff.set_staff(omar, course=classroom.course, people=(omar.person.number, year.tom.person.number))
+    sheets = [(teacher, await year.grades(teacher)) for teacher in (omar, year.tom)]
+    for (teacher, sheet), override in zip(sheets, "AB", strict=True):
+        line = sheet.lines[0]  # Both have passed the checks before either report commits.
+        await issuing._send_reports(teacher, sheet, [(line, sheet.report(line, ReportText(override)))])
+    for teacher in (year.tom, omar):
         sheet = await year.grades(teacher)
         line = sheet.lines[0]
         assert sheet.state(line) is IssueState.CONFLICT
-        assert {record.content.override for record in (line.issued, line.replaced) if record} == {
-            "A",
-            "B",
-        }
+        assert {record.content.override for record in (line.issued, line.replaced) if record} == {"A", "B"}
     await issuing.issue_reports(omar, sheet, [line])
-    await eventually(has_synced)
     assert (await year.states())[0] is IssueState.ISSUED
 
 

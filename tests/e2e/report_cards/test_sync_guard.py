@@ -9,15 +9,21 @@ from msgspec import structs
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.courses.years import finish_year, load_years
-from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.errors import InvalidInputError, NodeRequestError, SchoolOfflineError
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report
+from lms_desktop.client.machines.repair import RepairKeys
 from lms_desktop.client.overview.inbox import InboxKind, load_inbox
 from lms_desktop.client.records import save_record
+from lms_desktop.client.recovery.lost_changes import load_lost_changes
+from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.report_cards import closing, issuing, signing
 from lms_desktop.client.report_cards.closing import close_terms, load_unresolved
 from lms_desktop.client.report_cards.drafts import ReportText
+from lms_desktop.client.report_cards.outdated import describe_outdated
+from lms_desktop.client.report_cards.wording import subject_grade
 from lms_desktop.client.rollover.course_setup import set_up_courses
+from lms_desktop.client.session import Session
 from lms_desktop.school.cohorts.cohorts import CohortDelete
 from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.courses.drafts import DraftDelete
@@ -27,13 +33,17 @@ from lms_desktop.trust.grade_reports import GradeReport
 from tests.client.report_cards.sample_cards import FRANCE
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import Laptop
+from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.report_cards.marked_class import marked_class
 from tests.e2e.report_cards.year import start_year
 from tests.support.async_tests import async_test
 from tests.support.grades.gradebook import paste, release
-from tests.support.grades.report_cards import issue_all, release_all
+from tests.support.grades.report_cards import release_all
 from tests.support.grades.rollover import reach_last_day
 from tests.support.paper.script_grading import grade
+from tests.support.polling import eventually
+from tests.support.recovery.backups import repair_school
+from tests.support.recovery.drills import settle
 
 
 @async_test
@@ -46,12 +56,6 @@ async def test_a_waiting_mark_stops_everyone_on_that_computer(classroom: Classro
     cards = await year.cards(tom)
     with pytest.raises(InvalidInputError, match="unavailable"):
         await signing.sign_cards(tom, cards, cards.lines)
-    for comment in ("Good.", "Very good."):
-        await issue_all(omar, classroom.course, year.term, {mia: ReportText("", comment)})
-    with pytest.raises(InvalidInputError, match="waiting to sync"):
-        await issue_all(omar, classroom.course, year.terms[1])
-    with pytest.raises(InvalidInputError, match="another user's work"):
-        await require_synced(tom, [classroom.course], issued_term_id=year.term.id)
 
     await grade(omar, classroom.assignment, mia.person.number, 2000)
     sheet = await year.grades(omar)
@@ -89,7 +93,10 @@ async def test_a_waiting_resit_stops_its_students_transcript_and_signed_card(
     await grade(form.teacher, classroom.assignment, classroom.students[0].person.number, 2000)
     await form.transcript()
 
-    await form.resit(0, "Maths", "14")
+    with pytest.raises(SchoolOfflineError):
+        await form.resit(0, "Maths", "14")
+    with patch.object(issuing, "require_synced"):  # The quorum is lost just after the check.
+        await form.resit(0, "Maths", "14")
 
     with pytest.raises(InvalidInputError, match="waiting to sync"):
         await form.transcript()
@@ -146,10 +153,89 @@ async def test_with_a_quorum_the_guard_waits_for_one_commit_timeout(
 
     async def reconnect() -> object:
         await laptop.sync()
+        await laptop.catch_up()
         return online
 
     with patch.object(omar, "status", reconnect):
         await require_synced(omar)
+
+
+@async_test
+async def test_a_laptop_that_missed_a_correction_cannot_issue_over_it(
+    classroom: Classroom, laptop: Laptop
+) -> None:
+    year = await start_year(classroom)  # Mia has 18 of 20.
+    mia = classroom.students[0].person.number
+    await laptop.leave()
+    await paste(classroom, "8")
+    await release(classroom, classroom.assignment)
+    await year.issue()
+
+    at_home = await laptop.restart_offline()
+    sheet = await year.grades(at_home)
+    sheet.drafts.edit(mia, ReportText("", "Written at home."))
+    await sheet.drafts.save()
+    with pytest.raises(SchoolOfflineError):
+        await issuing.issue_reports(at_home, sheet, sheet.lines)
+    await laptop.sync()
+    await laptop.catch_up()
+    with pytest.raises(InvalidInputError, match="just been issued"):
+        await issuing.issue_reports(at_home, sheet, sheet.lines)
+
+    assert (await year.grades()).drafts.text(mia) == ReportText("", "Written at home.")
+    hers, _his = await year.release()
+    assert [subject_grade(subject) for subject in hers.text.subjects] == ["40%"]
+
+
+@async_test
+async def test_a_computer_that_cannot_catch_up_does_not_issue(classroom: Classroom, laptop: Laptop) -> None:
+    year = await start_year(classroom)
+    await laptop.leave()
+    omar = await laptop.restart_offline()
+    sheet = await year.grades(omar)
+    online = structs.replace(await omar.status(), quorum=True)
+    with (
+        patch.object(omar, "status", return_value=online),  # It has heard a leader, but none of its entries.
+        pytest.raises(NodeRequestError, match="confirm the latest changes"),
+    ):
+        await issuing.issue_reports(omar, sheet, sheet.lines)
+    assert not await omar.uncommitted_ids()
+
+
+@async_test
+async def test_a_lost_correction_stops_its_author_and_is_named_to_others(classroom: Classroom) -> None:
+    year = await start_year(classroom)  # Mia has 18 of 20.
+    await year.issue()
+    (node,) = classroom.school.nodes
+    until_ms = (await node.status()).timestamp_ms + 1
+    await eventually(lambda: is_past(classroom.admin, until_ms))
+    await paste(classroom, "8")
+    await release(classroom, classroom.assignment)
+    kit = RepairKeys(read_recovery_key(classroom.school.folder / "recovery-kit.pdf"))
+    await repair_school(node.link, kit, until_ms=until_ms)
+    await settle(node)
+    omar, year.tom, ines = [await sign_in(classroom.school, name) for name in ("omar", "tom", "ines")]
+    classroom.instructor = omar
+
+    with pytest.raises(InvalidInputError, match="2 changes of yours"):
+        await year.issue()
+    await require_synced(omar, [year.group])
+    await require_synced(year.tom)
+    cards = await year.cards()
+    (warning,) = await describe_outdated(year.tom, cards, cards.lines)
+    assert f"Changes by {omar.person.name}" in warning
+    assert warning in (await year.grades()).warnings
+    assert warning in await closing.describe_unfinished(ines, [year.term])
+
+    assert await restore_changes(omar, (await load_lost_changes(omar)).own) == {}
+    await year.issue()
+    assert await closing.describe_unfinished(ines, [year.term]) == ""
+    hers, _his = await year.release()
+    assert [subject_grade(subject) for subject in hers.text.subjects] == ["40%"]
+
+
+async def is_past(session: Session, time_ms: int) -> bool:
+    return await session.now_ms() > time_ms
 
 
 @async_test

@@ -5,6 +5,7 @@ from unittest.mock import patch
 
 from msgspec.structs import replace
 
+from lms_desktop.client.formatting import format_deadline
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import NodeStatus, OfflineFiles, QuorumShortfall
@@ -32,6 +33,8 @@ def test_header_says_whether_the_laptop_is_ready(open_app: Callable[..., Actor])
             omar.settle()
             assert shell.status.text().strip() == text
             assert ("You are offline" in shell.status_banner.text()) is (status is offline)
+    last_synced = format_deadline(offline.timestamp_ms, shell.session.zone)
+    assert f"last synced a change on {last_synced}" in shell.status_banner.text()
 
 
 def test_staff_are_not_told_to_keep_the_only_computer_on(run: Runner) -> None:
