@@ -1,48 +1,41 @@
-"""The application shell around every page: navigation, account menu, badges and sync status."""
+"""The application shell: it opens pages, and passes the node's events to them and to the bars around them."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
-from functools import cached_property, partial
-from typing import TYPE_CHECKING
+from functools import partial
 
 from PySide6.QtCore import QTimer, Signal
 from PySide6.QtGui import QHideEvent, QResizeEvent, QShowEvent
-from PySide6.QtWidgets import QFrame, QMenu, QStackedWidget, QTabWidget, QWidget
+from PySide6.QtWidgets import QStackedWidget, QTabWidget, QWidget
 
-from lms_desktop.client.attendance import signed_in
-from lms_desktop.client.audit.rejections import count_held_changes, load_author_notices
 from lms_desktop.client.class_setup.class_teachers import is_records_keeper
 from lms_desktop.client.connection.checkpoint import LedgerState
 from lms_desktop.client.connection.link import ConnectionChanged, Event
 from lms_desktop.client.courses.course import activate_courses
-from lms_desktop.client.errors import ClientError
 from lms_desktop.client.formatting import set_cluster_clock_offset
-from lms_desktop.client.home_access.devices import refresh_pins
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.messages import threads as threads_api
 from lms_desktop.client.overview import inbox as inbox_api
 from lms_desktop.client.overview.change_filter import ChangeFilter
 from lms_desktop.client.people.appearance import load_appearance
-from lms_desktop.client.recovery import lost_changes as lost_changes
 from lms_desktop.client.session import Role, Session, may_end_access
 from lms_desktop.client.students.attention import AttentionTracker
-from lms_desktop.client.submissions import submit, unsubmitted, working_copies
-from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor
 from lms_desktop.client.workspaces.manager import WorkspaceManager
-from lms_desktop.i18n import _, ngettext
+from lms_desktop.i18n import _
 from lms_desktop.protocol.local import Changed, ItemChanged, NodeStatus, OutboxItem, StatusChanged
 from lms_desktop.school.changes import ChangeSet
-from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.views.rollover.course_setup import CourseSetupStatus
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import DeferredDialogs, Page, PageContext, Route, import_page
 from lms_desktop.views.screen.reauthentication import confirm_commands
 from lms_desktop.views.shell.appearance import apply_appearance
+from lms_desktop.views.shell.background_jobs import BackgroundJobs
 from lms_desktop.views.shell.catch_up import CatchUpCover
+from lms_desktop.views.shell.conditions import Conditions
+from lms_desktop.views.shell.edited_files import LOCKED_SOURCE, EditedFileCounter
 from lms_desktop.views.shell.exam_mode import ExamMode
+from lms_desktop.views.shell.header import NARROW_WIDTH, Header
 from lms_desktop.views.shell.inbox import (
     DesktopNotifier,
     StatusHistoryDialog,
@@ -56,56 +49,30 @@ from lms_desktop.views.shell.projector import ProjectorCover
 from lms_desktop.views.shell.raised_hands import RaisedHandsIndicator
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.shell.sidebar import NAV_ICONS, NAV_ITEMS, PAGES, Sidebar
-from lms_desktop.views.shell.transfer_banner import TransferBanner
-from lms_desktop.views.shell.waiting_changes import WaitingChangesStatus
+from lms_desktop.views.shell.sync_indicator import OwnWork, SyncIndicator, SyncState, load_own_work
 from lms_desktop.views.submissions.sync_status import (
     SyncStatusDialog,
-    global_warning_text,
-    list_pending_items,
-    min_replica_count,
-    offline_badge,
-    stored_text,
 )
 from lms_desktop.views.widgets.common import (
-    ElidedLabel,
     FillScrollArea,
     MenuEntry,
-    add_menu_entries,
-    button,
-    escape_mnemonics,
     hbox,
-    icon_button,
-    named,
-    relabel,
-    restyle,
-    set_visible,
     shortcut,
     vbox,
-    wrap_layout,
 )
-from lms_desktop.views.widgets.dialogs import PROJECTOR_KEY, SESSION_SHORTCUTS, request_help
+from lms_desktop.views.widgets.dialogs import PROJECTOR_KEY, SESSION_SHORTCUTS
 from lms_desktop.views.widgets.focus import recover_lost_focus
-from lms_desktop.views.widgets.icons import icon
-from lms_desktop.views.widgets.notifications import CONNECTION_SOURCE, Notifier, ToastAction
+from lms_desktop.views.widgets.notifications import CONNECTION_SOURCE, Notifier
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.reading_order import heading_text
 from lms_desktop.views.widgets.screen_reader import announce
-from lms_desktop.views.widgets.status_bar import StatusMessage
 from lms_desktop.views.widgets.tasks import ReloadTimer, TaskScope
 from lms_desktop.views.widgets.unsynced_banner import EventBridge
 from lms_desktop.views.widgets.view_state import ViewStates, collect_view_states, set_view_states
 
-if TYPE_CHECKING:
-    from lms_desktop.client.recovery.unsent_work import UnsentWork
-
-LOCKED_SOURCE = "locked"
 MAX_HISTORY = 50
-HEADER_HEIGHT = 48
-NARROW_WIDTH = 1000  # pixels; in a narrower window the sidebar collapses into a menu button
-INNER_NARROW_WIDTH = 1100  # the same for a page that has a Back button
-HELP_LABEL_WIDTH = 1200  # pixels; in a narrower window the Help button shows only its icon
+INNER_NARROW_WIDTH = 1100  # pixels; replaces NARROW_WIDTH on a page that has a Back button
 CHECKPOINT_DELAY_MS = 30_000
-QUARANTINE_POLL_MS = 60_000
 REFRESH_INTERVAL_MS = 10 * 60 * 1000  # no event reports an overdue backup or an offline machine
 
 
@@ -154,7 +121,7 @@ class Shell(QWidget):
         )
         session.confirm_commands = partial(confirm_commands, self, self.context)
         self._exam = ExamMode(self, self.context, self._on_exam_changed)
-        self._lost_work = LostSubmissionMonitor(session)
+        self._jobs = BackgroundJobs(self, self.context, self.tasks, lambda: self.page is not None)
         self._change_filter = ChangeFilter(session)
         self._inbox_changes = ChangeSet()
         self._node_status: NodeStatus | None = None
@@ -164,33 +131,32 @@ class Shell(QWidget):
         self._notifier.opened.connect(self._on_notification_clicked)
         self._route = Route("")
         self._history: list[tuple[Route, int, ViewStates]] = []  # each page with its selected tab
-        self._unsubmitted: dict[int, str] = {}
-        self._edited_count = 0  # files whose changes exist only on this computer
+        self._work = OwnWork()
+        self._edited = EditedFileCounter(self.context)
         self._connected = True
         self._has_appearance = False
-        self._status_is_edited = False
-        self._replica_count = 0
-        self._has_quorum = True
-        self._is_removed = self._has_lost_entries = False
+        self.is_projecting = False
+        """Whether names and grades are hidden."""
         self._pages = QStackedWidget()
         self.sidebar = Sidebar(session.school, session.person.role, self.navigate)
+        self._hands = RaisedHandsIndicator(self.context)
+        self.status = SyncIndicator(session.person.role)
         self._header = self._build_header()
-        body = vbox(gap=0)
-        body.addWidget(self._header)
-        self._build_conditions()
+        self.lesson_end = LessonEndWatcher(self, self.context, self.pending_saves, self._shows_timed_quiz)
+        self.conditions = Conditions(self, self.context, self.tasks, self.lesson_end)
+        self.status_banner = self.conditions.connection
         page_area = FillScrollArea(self._pages)
         self._cover = CatchUpCover(page_area)
         self._cover.lifted.connect(self._on_cover_lifted)
-        body.addWidget(page_area, 1)
-        body.addWidget(self._cover, 1)
+        body = vbox(self._header, vbox(page_area, self._cover, gap=0), gap=0, stretch=1)
         self.setLayout(hbox(self.sidebar, body, gap=0, stretch=1))
         self._bridge = EventBridge(self)
         self._bridge.received.connect(self._on_event)
         self._unsubscribe = session.subscribe(self._bridge.received.emit)
         self._add_shortcuts()
-        self._refresh_timer = self._repeat(self._refresh_if_unlocked, REFRESH_INTERVAL_MS)
-        self._quarantine_timer = self._repeat(self._restore_quarantined_saves, QUARANTINE_POLL_MS)
-        self._signed_in_timer = self._start_signed_in_reports()
+        self._refresh_timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
+        self._refresh_timer.timeout.connect(self._refresh_if_unlocked)
+        self._refresh_timer.start()
         self._checkpoint_timer = QTimer(self, singleShot=True, interval=CHECKPOINT_DELAY_MS)
         self._checkpoint_timer.timeout.connect(self.refresh_status)
         self._refresh_debouncer = ReloadTimer(
@@ -202,12 +168,6 @@ class Shell(QWidget):
     @property
     def _home(self) -> Route:
         return Route(NAV_ITEMS[self.session.person.role][0][0])
-
-    def _repeat(self, action: Callable[[], None], interval_ms: int) -> QTimer:
-        timer = QTimer(self, interval=interval_ms)
-        timer.timeout.connect(action)
-        timer.start()
-        return timer
 
     def _add_shortcuts(self) -> None:
         shortcut(self, "Alt+Left", self.go_back)
@@ -225,75 +185,14 @@ class Shell(QWidget):
 
     # Layout
 
-    def _build_conditions(self) -> None:
-        self._projector = StatusMessage()
-        self.status_banner = StatusMessage()
-        review = button(_("Review"), "header.lost_changes", kind="link", on_click=self.show_unsent_work)
-        self.lost_changes = StatusMessage(action=review)
-        review = button(
-            _("Review"), "header.held_changes", kind="link", on_click=lambda: self.show_unsent_work(held=True)
-        )
-        self.held_changes = StatusMessage(action=review)
-        self.waiting_changes = WaitingChangesStatus(self, self.context)
-        self.course_setup = CourseSetupStatus(self.context, self.tasks)
-        self.course_setup.changed.connect(self._update_conditions)
-        self.transfers = TransferBanner(self.session, self.messages)
-        self.transfers.changed.connect(self._update_conditions)
-        self.lesson_end = LessonEndWatcher(self, self.context, self.pending_saves, self._shows_timed_quiz)
-        self.lesson_end.warning_changed.connect(self._update_conditions)
-        self._condition_parts = (
-            self.lesson_end.warning,
-            self._projector,
-            self.status_banner,
-            self.lost_changes,
-            self.held_changes,
-            self.waiting_changes,
-            self.course_setup,
-            self.transfers,
-        )
-        self.conditions = wrap_layout(hbox(*self._condition_parts, gap=2))
-        self.conditions.hide()
-
-    def _update_conditions(self) -> None:
-        """Take space in the status bar only when there is something to say, and the app is unlocked."""
-        has_message = any(part.text() for part in self._condition_parts)
-        set_visible(self.conditions, has_message and not self.isHidden())
-
     def showEvent(self, event: QShowEvent) -> None:
-        self._update_conditions()
+        self.conditions.update_visibility()
 
     def hideEvent(self, event: QHideEvent) -> None:
-        self._update_conditions()
+        self.conditions.update_visibility()
 
-    def _build_header(self) -> QFrame:
-        frame = QFrame()
-        frame.setObjectName("header")
-        frame.setFixedHeight(HEADER_HEIGHT)
-        self._menu = icon_button("menu", "header.menu", _("Navigation menu (F6)"))
-        self._menu.setCheckable(True)
-        self._menu.toggled.connect(self._fit_sidebar)
-        self._menu.hide()
-        back = _("Back (Alt+Left)")
-        self._back = button(
-            "",
-            "header.back",
-            kind="quiet",
-            icon_name="back",
-            accessible_name=back,
-            tooltip=back,
-            on_click=self.go_back,
-        )
-        self._title = ElidedLabel("", "muted")
-        self._hands = RaisedHandsIndicator(self.context)
-        self.status = button("...", "header.status", kind="pill", on_click=self._on_status_clicked)
+    def _build_header(self) -> Header:
         person = self.session.person
-        self.account_button = button(
-            escape_mnemonics(person.name),
-            "header.person",
-            kind="quiet",
-            icon_name="person",
-            accessible_name=_("Account menu for {name}").format(name=person.name),
-        )
         entries: list[MenuEntry] = [
             ("edited", "file", _("&Edited files ..."), lambda: self.show_edited_files(always=True)),
             ("history", "history", _("Status history"), self.show_status_history),
@@ -303,39 +202,19 @@ class Shell(QWidget):
                 ("backup", "shield", _("Back up to a &USB stick ..."), self.show_stick_backup),
                 ("lock", "lock", _("&Lock") + "\tCtrl+L", lambda: self.leave_requested.emit("lock")),
             ]
-        menu = named(QMenu(self.account_button), "header.person_menu", _("Account menu"))
-        add_menu_entries(menu, "header", entries)
-        self.account_button.setMenu(menu)
-        self._search = icon_button("search", "header.search", _("Search (Ctrl+K)"), self.show_palette)
-        self._help = button(
-            _("Help"), "header.help", kind="quiet", icon_name="help", on_click=lambda: request_help(self)
-        )
-        self._help.setToolTip(_("Help (F1)"))
-        self._sign_out = button(
-            _("Sign out"), "header.leave", kind="quiet", icon_name="sign-out", on_click=self.context.sign_out
-        )
-        self._sign_out.setToolTip(_("Sign out"))  # A narrow window shows only the icon.
-        line = hbox(
-            self._menu,
-            self._back,
-            self._title,
-            self._hands.button,
-            self.status,  # Its width varies, so it takes its space from the title.
-            self._search,
-            self._help,
-            self.account_button,
-            self._sign_out,
-            margins=(20, 0, 12, 0),
-            stretch=2,
-        )
-        frame.setLayout(line)
-        return frame
+        header = Header(person.name, entries, (self._hands.button, self.status))
+        self.status.clicked.connect(self._on_status_clicked)
+        header.menu.toggled.connect(self._fit_sidebar)
+        header.back.clicked.connect(self.go_back)
+        header.search.clicked.connect(self.show_palette)
+        header.sign_out.clicked.connect(lambda: self.leave_requested.emit("sign_out"))
+        return header
 
     # Navigation
 
     def navigate(self, route: Route) -> None:
         """Open a page and add the current one to the history. Sidebar destinations clear the history."""
-        self._menu.setChecked(False)
+        self._header.menu.setChecked(False)
         if not self._exam.allows(route):
             return
         if route == self._route:
@@ -374,9 +253,9 @@ class Shell(QWidget):
             self._route = route
             if self.page is not None:
                 self._show_page(route)
-        self._back.hide()
-        self._search.setVisible(route is None)
-        self._help.setVisible(route is None)
+        self._header.back.hide()
+        self._header.search.setVisible(route is None)
+        self._header.help.setVisible(route is None)
         self._fit_sidebar()
 
     @property
@@ -391,19 +270,13 @@ class Shell(QWidget):
             return self.page.help_key or self._route.name
         return self._route.name
 
-    @property
-    def is_projecting(self) -> bool:
-        """Whether names and grades are hidden."""
-        return not self._projector.isHidden()
-
     def toggle_projector(self) -> None:
         """Hide or show names and grades."""
         if self.page is None or self.session.person.role is Role.STUDENT:
             return
-        text = _("Projector mode: names and grades are hidden. Press F9 to show them.")
-        self._projector.set_message("" if self.is_projecting else text)
-        self._update_conditions()
-        for control in (self._search, self.status):
+        self.is_projecting = not self.is_projecting
+        self.conditions.set_projecting(self.is_projecting)
+        for control in (self._header.search, self.status):
             control.setEnabled(not self.is_projecting)
         if self.is_projecting:
             self.projection_started.emit()
@@ -423,7 +296,7 @@ class Shell(QWidget):
         self.page = page_class(self.context, route)
         self.page.set_projecting(self.is_projecting)
         self.page.setObjectName(f"page.{route.name}")
-        self.page.retitled.connect(self._title.set_full_text)
+        self.page.retitled.connect(self._header.title.set_full_text)
         self.page.loaded.connect(self._announce_page)
         self.page.rerouted.connect(self._on_rerouted)
         self._route = route
@@ -436,10 +309,10 @@ class Shell(QWidget):
             old.close_page()
             self._pages.removeWidget(old)
             old.deleteLater()
-        self._title.set_full_text("" if page_class is ProjectorCover else route.title)
+        self._header.title.set_full_text("" if page_class is ProjectorCover else route.title)
         self._update_back_button()
         self.sidebar.set_current(route)
-        if self._unsubmitted:
+        if self._work.unsubmitted:
             self.refresh_status()
         self._fit_sidebar()
         self.page.refresh()
@@ -447,8 +320,8 @@ class Shell(QWidget):
 
     def _update_back_button(self) -> None:
         """Label the arrow unless it leads to the title beside it, which would be read as its label."""
-        self._back.setVisible(bool(self._history))
         if not self._history:
+            self._header.back.hide()
             return
         previous, _tab, _states = self._history[-1]
         if previous.name in NAV_ICONS and self.sidebar.has_route(previous):
@@ -457,7 +330,7 @@ class Shell(QWidget):
             text = ""
         else:
             text = _("Back")
-        relabel(self._back, text if self.window().width() >= NARROW_WIDTH else "", _("Back (Alt+Left)"))
+        self._header.show_back(text)
 
     def _on_rerouted(self, route: Route) -> None:
         self._route = route
@@ -483,12 +356,12 @@ class Shell(QWidget):
     def _focus_next_pane(self) -> None:
         inside = self.sidebar.isAncestorOf(self.focusWidget() or self)
         if inside and self.page is not None:
-            self._menu.setChecked(False)
+            self._header.menu.setChecked(False)
             self.page.setFocus()
             self.page.focusNextChild()
         else:
             if self.sidebar.isHidden():
-                self._menu.setChecked(True)
+                self._header.menu.setChecked(True)
             self.sidebar.focus_first_item()
 
     def show_stick_backup(self) -> None:
@@ -504,18 +377,17 @@ class Shell(QWidget):
     def resizeEvent(self, event: QResizeEvent) -> None:
         super().resizeEvent(event)
         self.sidebar.fit_width(self.width())
-        relabel(self._help, _("Help") if self.window().width() >= HELP_LABEL_WIDTH else "", _("Help"))
-        relabel(self._sign_out, _("Sign out") if self.window().width() >= NARROW_WIDTH else "", _("Sign out"))
+        self._header.fit_labels()
         self._update_back_button()
         self._fit_sidebar()
 
     def _fit_sidebar(self) -> None:
         needed = INNER_NARROW_WIDTH if self._history else NARROW_WIDTH
         narrow = self.width() < needed or (self.page is not None and self.page.needs_full_width)
-        shown = (not narrow or self._menu.isChecked()) and self._exam.route is None
+        shown = (not narrow or self._header.menu.isChecked()) and self._exam.route is None
         if not shown and self.page is not None and self.sidebar.isAncestorOf(self.focusWidget() or self):
             self.page.setFocus()
-        self._menu.setVisible(narrow and self._exam.route is None)
+        self._header.menu.setVisible(narrow and self._exam.route is None)
         self.sidebar.setVisible(shown)
 
     # Refreshing
@@ -530,7 +402,7 @@ class Shell(QWidget):
     def refresh_navigation(self) -> None:
         """Reload the sidebar's courses, the badges and the sync status."""
         self._exam.refresh()
-        self._refresh_pins()
+        self._jobs.refresh_pins()
         self.tasks.start(self._load_navigation(), key="navigation")
 
     def _on_cover_lifted(self) -> None:
@@ -542,10 +414,6 @@ class Shell(QWidget):
     def _refresh_if_unlocked(self) -> None:
         if not self.session.locked:
             self.refresh_navigation()
-
-    def _restore_quarantined_saves(self) -> None:
-        if not (self.session.locked or self.tasks.is_running("quarantine")):
-            self.tasks.start(self.context.rewrapper.run_if_saves_arrived(), key="quarantine")
 
     def _apply_inbox_changes(self) -> None:
         changes = self._inbox_changes
@@ -562,7 +430,7 @@ class Shell(QWidget):
 
     def refresh_edited_files(self) -> None:
         """Update the status after another program has saved a working copy."""
-        self.tasks.start(self._load_edited(), key="edited")
+        self.tasks.start(self._edited.load(), key="edited")
         if self.page is not None:
             self.page.on_files_edited()
             self.refresh_status()
@@ -571,22 +439,9 @@ class Shell(QWidget):
         """List the files edited in other programs. Unless `always`, only if one has no other copy."""
         self.tasks.start(self._show_edited_files(always), key="offer")
 
-    async def _load_edited(self) -> list[working_copies.EditedFile]:
-        files = await asyncio.to_thread(working_copies.list_edited_files, self.session)
-        before = self._edited_count
-        self._edited_count = sum(file.needs_reminder for file in files)
-        if before != self._edited_count:
-            self.refresh_status()
-        if before < self._edited_count and self.session.locked and self.context.workspaces.opened:
-            text = _("Your workspace does not sync while the app is locked.")
-            self.messages.error(ClientError(text, hint=_("Unlock it to continue.")), LOCKED_SOURCE)
-        elif before < self._edited_count:  # perhaps in a workspace that has not been opened since sign-in
-            self.tasks.start(self.context.workspaces.recover())
-        return files
-
     async def _show_edited_files(self, always: bool) -> None:
-        files = await self._load_edited()
-        if (always or self._edited_count) and self._exam.route is None:
+        files = await self._edited.load()
+        if (always or self._edited.count) and self._exam.route is None:
             from lms_desktop.views.shell.local_work import EditedFilesDialog  # loads Qt's print support
 
             self.context.deferred_dialogs.run_when_present(
@@ -614,61 +469,13 @@ class Shell(QWidget):
             self.sidebar.set_badge("grades", grades, _("unread"))
             counts = await threads_api.load_counts(self.session)
             self.sidebar.set_badge("questions", counts.unread, _("unread"))
-            self.tasks.start(self._recover_lost_submissions())
         else:
             counts = await threads_api.load_counts(self.session)
             self.sidebar.set_badge("staff_questions", counts.unanswered, _("unanswered"))
-            self.tasks.start(self.context.rewrapper.run())
-            self.course_setup.start()
-            await self._count_held_changes()
-            await self._load_waiting_changes()
-        self.tasks.start(self._warn_of_lost_work(), key="lost_work")
-        await self._count_lost_changes()
+        self._jobs.recover_work()
+        await self.conditions.load()
         await self._load_status()
         await activate_courses(self.session, courses)  # last, so that downloads do not delay the first page
-
-    async def _count_lost_changes(self) -> None:
-        count = await lost_changes.count_lost_changes(self.session)
-        text = ngettext(
-            "{n} of your changes was left out when the school's records were recovered.",
-            "{n} of your changes were left out when the school's records were recovered.",
-            count,
-        )
-        self.lost_changes.set_message(text.format(n=count) if count else "", "warning")
-        self._update_conditions()
-
-    async def _count_held_changes(self) -> None:
-        count = await count_held_changes(self.session)
-        text = ngettext("{n} change is held for review.", "{n} changes are held for review.", count)
-        self.held_changes.set_message(text.format(n=count) if count else "", "warning")
-        self._update_conditions()
-
-    async def _load_waiting_changes(self) -> None:
-        await self.waiting_changes.load()
-        self._update_conditions()
-
-    def show_unsent_work(self, *, held: bool = False, rejection: int = 0) -> None:
-        """Open the list of work that did not arrive, optionally at its first held change or a rejection."""
-        from lms_desktop.views.recovery.unsent_work import UnsentWorkDialog  # rarely needed, slow to import
-
-        UnsentWorkDialog(
-            self, self.context, lambda item: item.is_held if held else item.key == rejection
-        ).open()
-
-    @cached_property
-    def _unsent_work(self) -> UnsentWork:
-        from lms_desktop.client.recovery.unsent_work import UnsentWork  # rarely needed, slow to import
-
-        return UnsentWork(self.session)
-
-    async def _warn_of_lost_work(self) -> None:
-        was_restored = len(await self.session.query(list_epochs)) > 1
-        if was_restored and (warning := await self._unsent_work.load_warning()):
-            self.messages.warning(warning, action=ToastAction(_("Review"), self.show_unsent_work))
-
-    async def _recover_lost_submissions(self) -> None:
-        for warning in await self._lost_work.run():
-            self.messages.warning(warning)
 
     async def _load_inbox(self, assignments: frozenset[int] | None = None) -> tuple[inbox_api.InboxItem, ...]:
         if assignments is None:
@@ -690,19 +497,12 @@ class Shell(QWidget):
     async def _load_status(self) -> None:
         await self.session.checkpoints.check()
         await self.session.sign_checkpoint()
-        outbox = await self.session.outbox()
         status = await self.session.status()
         self.show_node_status(status)
-        self._replica_count = await min_replica_count(self.session, outbox, status)
-        if self.session.person.role is Role.STUDENT:
-            self._unsubmitted = await unsubmitted.assignment_titles(self.session)
-        if self._edited_count:  # they may have been submitted
-            self.tasks.start(self._load_edited(), key="edited")
-        items = await list_pending_items(self.session)
-        accepted = sum(item.accepted for item in items)
-        rejected = len(await submit.list_rejected_submissions(self.session, outbox))
-        rejected += sum(notice.is_for_submission for notice in await load_author_notices(self.session))
-        self._show_status(len(items) - accepted, rejected, accepted)
+        work = await load_own_work(self.session, status)
+        if self._edited.count:  # they may have been submitted
+            self.tasks.start(self._edited.load(), key="edited")
+        self._show_status(work)
 
     def _on_event(self, event: Event) -> None:
         if isinstance(event, ConnectionChanged):
@@ -724,7 +524,7 @@ class Shell(QWidget):
                     self.messages.resolved.emit(CONNECTION_SOURCE)
                     self.refresh()
                 else:
-                    self._show_status(0)
+                    self._show_status(self._work)
 
     def _on_outbox_item(self, item: OutboxItem) -> None:
         if self._exam.route is not None:
@@ -741,37 +541,11 @@ class Shell(QWidget):
         if changes.areas & (Changes.QUIZZES | Changes.SUBMISSIONS):
             self._exam.refresh()
         if changes.areas & Changes.COURSES:
-            self._refresh_pins()
+            self._jobs.refresh_pins()
         if changes.areas & Changes.SCHOOL:
             self.tasks.start(self._reload_school_settings(), key="school")
         if self.page is not None:
             self.page.on_changes(changes)
-
-    def _start_signed_in_reports(self) -> QTimer:
-        QTimer.singleShot(0, self, self._report_signed_in)  # once the first page is open
-        return self._repeat(self._report_signed_in, signed_in.REPORT_INTERVAL_MS)
-
-    def _report_signed_in(self) -> None:
-        """Report whether a student is signed in here, which teachers see when they take attendance.
-
-        Failures are not shown, because the report is only a suggestion to the teacher.
-        """
-        if self.session.person.role is Role.STUDENT:
-            self.tasks.start(
-                signed_in.report_signed_in(self.session, is_signed_in=self.page is not None),
-                key="signed_in",
-                on_error=lambda error: isinstance(error, ClientError),
-            )
-
-    def _refresh_pins(self) -> None:
-        """Update the pins of a student's paired browsers: the signed list of their courses' public keys.
-
-        Failures are not shown, because the next sign-in tries again.
-        """
-        if self.session.person.role is Role.STUDENT:
-            self.tasks.start(
-                refresh_pins(self.session), key="pins", on_error=lambda error: isinstance(error, ClientError)
-            )
 
     def _on_status(self, status: NodeStatus) -> None:
         """Handle a status event from the node.
@@ -792,83 +566,27 @@ class Shell(QWidget):
         if self.page is not None:
             self.page.refresh()
         if self.session.person.role is not Role.STUDENT:
-            await self._load_waiting_changes()
+            await self.conditions.load_waiting_changes()
 
     def show_node_status(self, status: NodeStatus) -> None:
         """Apply the node's status: update the clock offset and the warning banner."""
         self._node_status = status
         self._cover.show_status(status)
         set_cluster_clock_offset(status.ahead_ms)
-        self._has_quorum = status.quorum
-        self._is_removed = status.is_removed
-        self._has_lost_entries = status.majority_rollback is not None
-        role = self.session.person.role
-        self.status_banner.set_message(
-            global_warning_text(self.session.checkpoints.warning(), status, role, self.session.zone),
-            "warning",
+        self.conditions.show_node_status(status)
+
+    def _show_status(self, work: OwnWork) -> None:
+        self._work = work
+        state = SyncState(
+            work,
+            self._node_status,
+            is_connected=self._connected,
+            has_lost_changes=bool(self.conditions.lost_changes.text()),
+            edited_count=self._edited.count,
+            is_workspace_syncing=any(workspace.is_syncing for workspace in self.context.workspaces.opened),
+            open_assignment=None if self.page is None else self.page.assignment_id,
         )
-        self._update_conditions()
-
-    def _show_status(self, pending: int, rejected: int = 0, accepted: int = 0) -> None:
-        self._status_is_edited = False
-        text, tone = (
-            self._sync_problem(pending)
-            or self._submission_status(rejected, accepted)
-            or self._local_work_status()
-        )
-        self.status.setIcon(icon("check-circle" if tone == "success" else "clock", tone))
-        relabel(self.status, text, _("Status: {text}").format(text=text))
-        restyle(self.status, tone=tone)
-
-    def _sync_problem(self, pending: int) -> tuple[str, str] | None:
-        """Return the text and tone of whatever keeps this computer from being in sync."""
-        if not self._connected:
-            return _("Reconnecting ..."), "warning"
-        if pending:
-            text = ngettext("{n} item waiting to sync", "{n} items waiting to sync", pending)
-            return text.format(n=pending), "warning"
-        if self._is_removed:
-            return _("Computer removed"), "warning"
-        if self._node_status is not None and self._node_status.is_outdated:
-            return _("Update needed"), "warning"
-        if self._node_status is not None and self._node_status.is_halted:
-            return _("Syncing stopped"), "warning"
-        if not self._has_quorum:
-            return self._offline_badge() or (_("Waiting for network"), "warning")
-        if self._node_status is not None and self._node_status.catch_up_percent:
-            return _("Syncing ..."), "warning"
-        if self._has_lost_entries or self.lost_changes.text():
-            return _("Some work is missing"), "warning"
-        return None
-
-    def _submission_status(self, rejected: int, accepted: int) -> tuple[str, str] | None:
-        if rejected:
-            text = ngettext("{n} submission rejected", "{n} submissions rejected", rejected)
-            return text.format(n=rejected), "danger"
-        if self._unsubmitted and (self.page and self.page.assignment_id) in (None, *self._unsubmitted):
-            return _("Not submitted yet"), "warning"
-        if accepted:
-            return ngettext("{n} item syncing", "{n} items syncing", accepted).format(n=accepted), "warning"
-        return None
-
-    def _offline_badge(self) -> tuple[str, str] | None:
-        files = None if self._node_status is None else self._node_status.offline_files
-        return None if files is None or self.session.person.role is Role.STUDENT else offline_badge(files)
-
-    def _local_work_status(self) -> tuple[str, str]:
-        if self._edited_count:
-            self._status_is_edited = True
-            text = ngettext("{n} edited file", "{n} edited files", self._edited_count)
-            return text.format(n=self._edited_count), "warning"
-        if any(workspace.is_syncing for workspace in self.context.workspaces.opened):
-            return _("Syncing ..."), "warning"
-        if self._unsubmitted:
-            return _("Other work not submitted"), "accent"
-        if offline := self._offline_badge():
-            return offline
-        if self._replica_count:
-            return stored_text(self._replica_count), "success"
-        return _("All work synced"), "success"
+        self.status.show_state(state)
 
     def show_status_history(self) -> None:
         """List the status bar's earlier messages. They can name students, so a projector never shows them."""
@@ -890,7 +608,7 @@ class Shell(QWidget):
         elif item.kind is inbox_api.InboxKind.RECOVERY_KIT:
             show_kit_notice(self, item, self.messages)
         elif item.notice is not None:
-            self.show_unsent_work(rejection=item.notice.row.rejection)
+            self.conditions.show_unsent_work(rejection=item.notice.row.rejection)
         else:
             self.show_sync_status()
 
@@ -902,7 +620,7 @@ class Shell(QWidget):
             self.navigate(self._home)
 
     def _on_status_clicked(self) -> None:
-        if self._status_is_edited:
+        if self.status.shows_edited_files:
             self.show_edited_files(always=True)
         else:
             self.show_sync_status()
@@ -938,7 +656,7 @@ class Shell(QWidget):
             self._pages.removeWidget(self.page)
             self.page.deleteLater()
             self.page = None
-            self._report_signed_in()
+            self._jobs.report_signed_in()
         for conversation in self.context.tutor_chats.values():
             self.tasks.start(conversation.cancel())
         self.context.tutor_chats.clear()
@@ -958,21 +676,20 @@ class Shell(QWidget):
         self.context.workspaces.resume()
         self.messages.resolved.emit(LOCKED_SOURCE)
         self._show_page(self._route)
-        self._report_signed_in()
+        self._jobs.report_signed_in()
         self.refresh_navigation()
         self.context.deferred_dialogs.mark_present()
 
     def shutdown(self) -> None:
         """Stop all timers, subscriptions and tasks. Call before signing out."""
         self._unsubscribe()
-        self.transfers.stop()
+        self.conditions.transfers.stop()
         self.lesson_end.stop()
         self._hands.stop()
         self.context.workspaces.stop()
         self._exam.restore_window()
         self._refresh_timer.stop()
-        self._quarantine_timer.stop()
-        self._signed_in_timer.stop()
+        self._jobs.stop()
         self._checkpoint_timer.stop()
         self._refresh_debouncer.stop()
         self._notifier.stop()

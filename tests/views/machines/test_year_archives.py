@@ -79,7 +79,7 @@ def test_archiving_outlasts_the_lock_and_one_course_can_be_attached(
     ines.press("year_archive.ok", settle=False)
     ines.reauthenticate()
     ines.wait_until_closed("year_archive")
-    ines.wait_until(ines.window.shell.waiting_changes.text)
+    ines.wait_until(ines.window.shell.conditions.waiting_changes.text)
     assert not freed_bytes()
     ines.run(pass_wait(ines.page.session))
     ines.wait_until(freed_bytes)
@@ -103,7 +103,7 @@ def test_all_staff_see_a_freeing_and_an_administrator_cancels_it(open_app: Calla
     year = finish_first_year(ines)
     ines.run(ines.page.session.send(YearFilesFree(year.id, (bytes(12),)), label=""))
     (wait,) = ines.run(ines.page.session.query(list_waits))
-    notice = omar.window.shell.waiting_changes
+    notice = omar.window.shell.conditions.waiting_changes
     omar.wait_until(lambda: f"Ines Dahl is removing the work of {year.name}" in notice.text())
     assert "storage computers" not in notice.text()
     with patch.object(ines.page.session, "now_ms", return_value=wait.not_before + DAY):

@@ -107,6 +107,6 @@ def test_notice_of_a_rejected_message_shows_its_text_and_recipient(open_app) -> 
     omar.run(unenrol(session, course=number, student=student.person))
     omar.run(sending.message_students(session, course=number, students=[student.person], text="See me."))
     (notice,) = omar.run(eventually(lambda: load_author_notices(session)))
-    omar.window.shell.show_unsent_work(rejection=notice.row.rejection)
+    omar.window.shell.conditions.show_unsent_work(rejection=notice.row.rejection)
     content = omar.find("unsent_work.content")
     omar.wait_until(lambda: content.toPlainText().endswith(f"Message to {student.name}\nSee me."))

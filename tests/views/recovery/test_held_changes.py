@@ -40,5 +40,5 @@ def test_only_the_selected_change_is_accepted(open_app) -> None:
     ines.press("unsent_work.discard")
     ines.press("discard_changes.ok")
     ines.wait_until_closed("unsent_work")
-    ines.wait_until(lambda: not ines.window.shell.held_changes.text())
+    ines.wait_until(lambda: not ines.window.shell.conditions.held_changes.text())
     assert ines.run(grading_row(admin, assignment, student)).saved_grade.points == 700

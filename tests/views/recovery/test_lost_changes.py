@@ -44,4 +44,4 @@ def test_instructor_reviews_restores_and_discards_lost_changes(open_app) -> None
     dialog.table.selectAll()
     instructor.press("unsent_work.discard", settle=False)
     instructor.press("discard_changes.ok", settle=False)
-    instructor.wait_until(instructor.window.shell.lost_changes.isHidden)
+    instructor.wait_until(instructor.window.shell.conditions.lost_changes.isHidden)

@@ -45,5 +45,5 @@ def test_a_material_shows_its_title_once_below_its_course(omar: Actor) -> None:
     omar.press(row_of(omar, "cells").name)
     lines = omar.visible_text().splitlines()
     assert lines.count("cells") == 1
-    assert omar.window.shell._title.text() == "Science"
+    assert omar.window.shell._header.title.text() == "Science"
     assert omar.find("header.back").text() == "", "the arrow leads to that course"

@@ -95,7 +95,7 @@ def test_slow_download_shows_progress_and_can_be_cancelled_and_retried(
     assert student.find("transfer.progress").value() == 500
     student.press("transfer.cancel", settle=False)
     student.wait_for_text("The download was cancelled (notes.txt)")
-    student.wait_until(student.window.shell.transfers.isHidden)
+    student.wait_until(student.window.shell.conditions.transfers.isHidden)
     assert not run(session.pending())
     assert not run(is_read())
     is_slow = False
@@ -107,7 +107,7 @@ def test_slow_download_shows_progress_and_can_be_cancelled_and_retried(
 def test_upload_of_course_files_shows_time_left_and_silence(open_app, clock: ManualClock) -> None:
     teacher: Actor = open_app("A").sign_in("omar")
     session = teacher.window.session
-    banner = teacher.window.shell.transfers
+    banner = teacher.window.shell.conditions.transfers
     for second in range(1, 6):
         clock.now = second
         session.link._emit(ItemChanged(upload(session.person.number, second * 32_000)))
@@ -145,7 +145,7 @@ def test_cancelling_the_upload_of_a_draft_discards_it(
 
     teacher.press("transfer.cancel", settle=False)
     teacher.press("cancel_upload.ok", settle=False)
-    teacher.wait_until(teacher.window.shell.transfers.isHidden)
+    teacher.wait_until(teacher.window.shell.conditions.transfers.isHidden)
 
     async def is_settled() -> bool:
         return sent.record_id not in await session.uncommitted_ids()

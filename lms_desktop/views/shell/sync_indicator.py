@@ -1,0 +1,155 @@
+"""The header's button that says in a few words whether the user's work is safe."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from PySide6.QtWidgets import QPushButton
+
+from lms_desktop.client.audit.rejections import load_author_notices
+from lms_desktop.client.session import Role, Session
+from lms_desktop.client.submissions import submit, unsubmitted
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.protocol.local import NodeStatus
+from lms_desktop.views.submissions.sync_status import (
+    list_pending_items,
+    min_replica_count,
+    offline_badge,
+    stored_text,
+)
+from lms_desktop.views.widgets.common import named, relabel, restyle
+from lms_desktop.views.widgets.icons import icon
+
+Badge = tuple[str, str]
+"""A text and its tone."""
+
+
+@dataclass(frozen=True, slots=True)
+class OwnWork:
+    """The state of the user's writes.
+
+    Attributes:
+        pending: How many the school has not received yet.
+        accepted: How many it has received, but not yet stored durably.
+        rejected: How many submissions it has rejected.
+        replica_count: See `min_replica_count`.
+        unsubmitted: The titles of the assignments with unsubmitted work, by ID.
+    """
+
+    pending: int = 0
+    accepted: int = 0
+    rejected: int = 0
+    replica_count: int = 0
+    unsubmitted: dict[int, str] = field(default_factory=dict)
+
+
+async def load_own_work(session: Session, status: NodeStatus) -> OwnWork:
+    """Count the user's writes that are not yet durable, and the work that a student has not submitted."""
+    outbox = await session.outbox()
+    replica_count = await min_replica_count(session, outbox, status)
+    titles = await unsubmitted.assignment_titles(session) if session.person.role is Role.STUDENT else {}
+    items = await list_pending_items(session)
+    accepted = sum(item.accepted for item in items)
+    rejected = len(await submit.list_rejected_submissions(session, outbox))
+    rejected += sum(notice.is_for_submission for notice in await load_author_notices(session))
+    return OwnWork(len(items) - accepted, accepted, rejected, replica_count, titles)
+
+
+@dataclass(frozen=True, slots=True)
+class SyncState:
+    """Everything that the indicator summarises.
+
+    Attributes:
+        node: The node's latest status, or None before the first.
+        is_connected: Whether the window can reach its node.
+        edited_count: How many files have changes that exist only on this computer.
+        open_assignment: The assignment that the current page shows.
+    """
+
+    work: OwnWork
+    node: NodeStatus | None
+    is_connected: bool
+    has_lost_changes: bool
+    edited_count: int
+    is_workspace_syncing: bool
+    open_assignment: int | None
+
+
+class SyncIndicator(QPushButton):
+    """Shows the most urgent fact of a `SyncState`.
+
+    Attributes:
+        shows_edited_files: Whether that fact is about edited files, so that a click should list them.
+    """
+
+    def __init__(self, role: Role) -> None:
+        super().__init__("...")
+        named(self, "header.status", "...")
+        self.setProperty("kind", "pill")
+        self.setAutoDefault(True)
+        self._role = role
+        self.shows_edited_files = False
+
+    def show_state(self, state: SyncState) -> None:
+        """Update the text, the colour and the name for screen readers."""
+        problem = self._sync_problem(state) or _submission_status(state)
+        self.shows_edited_files = problem is None and state.edited_count > 0
+        text, tone = problem or self._local_work_status(state)
+        self.setIcon(icon("check-circle" if tone == "success" else "clock", tone))
+        relabel(self, text, _("Status: {text}").format(text=text))
+        restyle(self, tone=tone)
+
+    def _sync_problem(self, state: SyncState) -> Badge | None:
+        """Return whatever keeps this computer from being in sync."""
+        node = state.node
+        if not state.is_connected:
+            return _("Reconnecting ..."), "warning"
+        if pending := state.work.pending:
+            text = ngettext("{n} item waiting to sync", "{n} items waiting to sync", pending)
+            return text.format(n=pending), "warning"
+        if node is None:
+            return None
+        if node.is_removed:
+            return _("Computer removed"), "warning"
+        if node.is_outdated:
+            return _("Update needed"), "warning"
+        if node.is_halted:
+            return _("Syncing stopped"), "warning"
+        if not node.quorum:
+            return self._offline_badge(node) or (_("Waiting for network"), "warning")
+        if node.catch_up_percent:
+            return _("Syncing ..."), "warning"
+        if node.majority_rollback is not None or state.has_lost_changes:
+            return _("Some work is missing"), "warning"
+        return None
+
+    def _offline_badge(self, node: NodeStatus | None) -> Badge | None:
+        if node is None or node.offline_files is None or self._role is Role.STUDENT:
+            return None
+        return offline_badge(node.offline_files)
+
+    def _local_work_status(self, state: SyncState) -> Badge:
+        if count := state.edited_count:
+            return ngettext("{n} edited file", "{n} edited files", count).format(n=count), "warning"
+        if state.is_workspace_syncing:
+            return _("Syncing ..."), "warning"
+        if state.work.unsubmitted:
+            return _("Other work not submitted"), "accent"
+        if offline := self._offline_badge(state.node):
+            return offline
+        if state.work.replica_count:
+            return stored_text(state.work.replica_count), "success"
+        return _("All work synced"), "success"
+
+
+def _submission_status(state: SyncState) -> Badge | None:
+    work = state.work
+    if work.rejected:
+        text = ngettext("{n} submission rejected", "{n} submissions rejected", work.rejected)
+        return text.format(n=work.rejected), "danger"
+    if work.unsubmitted and state.open_assignment in (None, *work.unsubmitted):
+        return _("Not submitted yet"), "warning"
+    if work.accepted:
+        text = ngettext("{n} item syncing", "{n} items syncing", work.accepted)
+        return text.format(n=work.accepted), "warning"
+    return None
