@@ -43,6 +43,7 @@ def write_quiz(omar: Actor, course_id: int) -> None:
     omar.wait_until_closed("item_dialog")
     omar.press("coursework.ok")
     assert "Saved on this computer" in omar.window.messages.history[-1].text
+    assert "Saved on this computer" not in omar.visible_text(omar.window.status_bar)
 
 
 def take_lesson(student: Actor, course_id: int, answer: str) -> None:

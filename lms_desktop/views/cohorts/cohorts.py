@@ -308,9 +308,7 @@ class CourseCohortsDialog(_CohortListDialog):
                 self.context.session, course=self._course, cohort=row.cohort, linked=linked
             )
             if sent.is_pending:
-                self.messages.info(
-                    _("Saved on this computer. It will sync when the school network is available.")
-                )
+                self.messages.pending()
             self.refresh()
 
         self.tasks.start(save(), busy=self._toggle, on_error=self.show_error)

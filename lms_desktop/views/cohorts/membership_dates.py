@@ -175,9 +175,7 @@ class CorrectDatesDialog(Dialog):
                 context.session, owner=owner, student=member.student, days=periods.days()
             )
             if sent.is_pending:
-                self.messages.info(
-                    _("Saved on this computer. It will sync when the school network is available.")
-                )
+                self.messages.pending()
 
         self.on_submit = save
         FormAutosave(self, context, f"{owner}/{member.student}")

@@ -215,11 +215,6 @@ class FilesField(QWidget):
         self.add_paths(dropped_paths(event))
 
 
-def notify_pending(context: PageContext) -> None:
-    """Tell the user that a change is saved only on this computer, and will sync later."""
-    context.messages.info(_("Saved on this computer. It will sync when the school network is available."))
-
-
 def notify_published(
     context: PageContext,
     title: str,
@@ -234,7 +229,7 @@ def notify_published(
         is_pending: The write has not committed, so there is nothing to confirm or undo yet.
     """
     if is_pending:
-        notify_pending(context)
+        context.messages.pending()
         return
     messages = context.messages
 

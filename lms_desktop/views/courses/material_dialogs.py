@@ -37,7 +37,6 @@ from lms_desktop.text.subtitles import is_subtitle
 from lms_desktop.views.courses.form_dialog import (
     FilesField,
     format_unpublished_message,
-    notify_pending,
     notify_published,
 )
 from lms_desktop.views.courses.publishing import PublishDialog, Publisher, format_release_warning
@@ -450,7 +449,7 @@ async def save_material(
             previous=old.content,
         )
         if sent.is_pending:
-            notify_pending(publisher.context)
+            publisher.context.messages.pending()
         elif publisher.release_warning:
             publisher.context.messages.warning(
                 _("“{title}” saved as a draft").format(title=content.title),

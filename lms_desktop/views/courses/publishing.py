@@ -29,7 +29,6 @@ from lms_desktop.views.courses.form_dialog import (
     format_publish_label,
     format_save_label,
     format_unpublished_message,
-    notify_pending,
     notify_published,
 )
 from lms_desktop.views.courses.posting import OtherCoursesField, PostedItem, post_to_courses
@@ -346,7 +345,7 @@ async def notify_drafted(
 ) -> None:
     """Say that a draft was saved or scheduled, waits to sync, or conflicts with a colleague's edit."""
     if sent.is_pending:
-        notify_pending(context)
+        context.messages.pending()
     elif await api.is_conflicting(context.session, course=course, draft=sent.record_id):
         context.messages.warning(
             _("“{title}” was changed, published or deleted while you were editing.").format(title=title),

@@ -138,9 +138,7 @@ class _OverrideDialog(FormDialog):
                 ).format(n=len(batch.rejected), names=names)
             )
         if batch.pending_count:
-            self.messages.info(
-                _("Saved on this computer. It will sync when the school network is available.")
-            )
+            self.messages.pending()
         else:
             self.messages.success(success_message)
 

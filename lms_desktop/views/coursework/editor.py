@@ -429,8 +429,6 @@ class CourseworkEditor(QWidget):
         await self.save_rule(rule)
         await self.save_own_tabs()
         if await session.uncommitted_ids():
-            self.messages.info(
-                _("Saved on this computer. It will sync when the school network is available.")
-            )
+            self.messages.pending()
         else:
             self.messages.success(_("“{title}” saved").format(title=content.title))

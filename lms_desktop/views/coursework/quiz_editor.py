@@ -21,7 +21,6 @@ from lms_desktop.client.quizzes.publishing import edit_quiz_settings
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.quizzes.bank import QuizDraft
-from lms_desktop.views.courses.form_dialog import notify_pending
 from lms_desktop.views.coursework.editor import CourseworkEditor, EditorData
 from lms_desktop.views.coursework.forms import QuizSettingsForm
 from lms_desktop.views.coursework.tabs import CourseworkTabs, Tab
@@ -167,7 +166,7 @@ class QuizEditor(CourseworkEditor):
             self._bank, self.work.plan_id, draft, self.place, publish_at, review=review
         )
         if quiz_id in await self.session.uncommitted_ids():
-            notify_pending(self.context)
+            self.context.messages.pending()
         elif publish_at is None:
             self.messages.success(_("“{title}” published").format(title=draft.title))
         else:

@@ -183,9 +183,7 @@ class ReleaseDialog(Dialog):
         preview = self._preview.only_for(self._selected)
         sent = await release_grades(self._context.session, preview=preview)
         if any(batch.is_pending for batch in sent):
-            self.messages.info(
-                _("Saved on this computer. It will sync when the school network is available.")
-            )
+            self.messages.pending()
             return
         count = preview.release_count
         template = ngettext("Released to {n} student", "Released to {n} students", count)
@@ -254,9 +252,7 @@ class RegradeDialog(Dialog):
             rubric=content.rubric,
         )
         if sent.is_pending:
-            self.messages.info(
-                _("Saved on this computer. It will sync when the school network is available.")
-            )
+            self.messages.pending()
             return
         conflict = await find_grade_conflict(session, assignment=assignment, student=student.student)
         if conflict is not None:

@@ -91,9 +91,7 @@ class OfferGradesDialog(Dialog):
             extra_time=self._extra_time.isChecked(),
         )
         if sent.is_pending:
-            self.messages.info(
-                _("Saved on this computer. It will sync when the school network is available.")
-            )
+            self.messages.pending()
         else:
             self.messages.success(_("Grades offered"))
 

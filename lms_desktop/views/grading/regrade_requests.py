@@ -146,8 +146,6 @@ class RegradeReplyDialog(Dialog):
                 )
             self._new_grade = None
         if (await reply_to_request(self._session, self._thread, text)).is_pending:
-            self.messages.info(
-                _("Saved on this computer. It will sync when the school network is available.")
-            )
+            self.messages.pending()
         else:
             self.messages.success(_("Reply sent"))

@@ -356,9 +356,7 @@ class RubricForm(QWidget):
             self._base = intended
             self.editor.set_criteria(format_rubric(intended))
         if sent.is_pending:
-            self.messages.info(
-                _("Saved on this computer. It will sync when the school network is available.")
-            )
+            self.messages.pending()
             return False
         if self._is_published:
             await save_rescored_drafts(self._session, assignment=assignment, on_progress=self._show_progress)

@@ -63,9 +63,7 @@ class CorrectGradeDialog(Dialog):
             comment=self._comment.toPlainText(),
         )
         if sent.is_pending:
-            self.messages.info(
-                _("Saved on this computer. It will sync when the school network is available.")
-            )
+            self.messages.pending()
         else:
             recipient = self._sheet.recipients[self._line.tutee.tutor_group]
             hint = _("Ask {recipient} to sign the new card.").format(recipient=recipient)

@@ -408,9 +408,7 @@ class TermGradesPage(Page):
             names = summarize_names([name for name, _reason in batch.rejected])
             self.messages.warning(_("Not issued for {names}").format(names=names), hint=batch.rejected[0][1])
         elif batch.pending_count:
-            self.messages.info(
-                _("Saved on this computer. It will sync when the school network is available.")
-            )
+            self.messages.pending()
         else:
             text = ngettext("{n} grade issued", "{n} grades issued", len(lines))
             self.messages.success(text.format(n=len(lines)))
@@ -425,9 +423,7 @@ class TermGradesPage(Page):
         async def withdraw() -> None:
             sent = await issuing.withdraw_reports(self.session, sheet, lines)
             if any(result.is_pending for result in sent):
-                self.messages.info(
-                    _("Saved on this computer. It will sync when the school network is available.")
-                )
+                self.messages.pending()
             self.refresh()
 
         message = _(

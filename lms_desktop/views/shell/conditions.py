@@ -76,6 +76,7 @@ class Conditions(QWidget):
         session = self._session
         text = global_warning_text(session.checkpoints.warning(), status, session.person.role, session.zone)
         self.connection.set_message(text, "warning")
+        self._context.messages.is_offline_shown = bool(text) and status.quorum_shortfall is not None
         self.update_visibility()
 
     def set_projecting(self, is_projecting: bool) -> None:

@@ -168,8 +168,6 @@ class RegradeRequestDialog(Dialog):
             text=self._text.toPlainText(),
         )
         if sent.is_pending:
-            self.messages.info(
-                _("Saved on this computer. It will sync when the school network is available.")
-            )
+            self.messages.pending()
         else:
             self.messages.success(_("Regrade request sent"))

@@ -58,6 +58,7 @@ class Notification:
     source: str = ""  # identifies the task that failed
     disconnected: bool = False
     expires: bool = True  # False for the result of a long task, whose user may have walked away
+    is_quiet: bool = False  # The status bar says it already, so it is only spoken and kept in the history.
 
     @property
     def is_persistent(self) -> bool:
@@ -103,6 +104,13 @@ class Notifier(QObject):
     def __init__(self, parent: QObject | None = None) -> None:
         super().__init__(parent)
         self.history: deque[Notification] = deque(maxlen=MAX_HISTORY)
+        self.is_offline_shown = False
+        """Whether the status bar says that changes wait for the school network."""
+
+    def pending(self) -> None:
+        """Say that a change is saved only on this computer, unless the status bar says so already."""
+        text = _("Saved on this computer. It will sync when the school network is available.")
+        self._post(Notification(text, "accent", is_quiet=self.is_offline_shown))
 
     def info(self, text: str, *, action: ToastAction | None = None) -> None:
         """Show an informational toast."""
@@ -209,6 +217,9 @@ class ToastArea(QWidget):
         for toast in self.open_toasts():
             if _replaces(message, toast.message):
                 self._close(toast)
+        if message.is_quiet:
+            announce(self.window(), message.full_text)
+            return
         transient = [toast for toast in self._toasts if not toast.message.is_persistent]
         if len(self._toasts) >= MAX_OPEN_TOASTS:
             self._close((transient or self._toasts)[0])

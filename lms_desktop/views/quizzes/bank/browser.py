@@ -132,7 +132,7 @@ def format_question_count(count: int) -> str:
 
 def notify_saved(context: PageContext, result: WriteResult, message: str) -> None:
     if result.is_pending:
-        context.messages.info(_("Saved on this computer. It will sync when the school network is available."))
+        context.messages.pending()
     else:
         context.messages.success(message)
 

@@ -301,9 +301,7 @@ class QuizAnswersPane(AnswersPane):
         choice = self._choices[self._versions.currentIndex()]
         item = await choose_version(self.page.session, (await self.scoring.scorer.load()).quiz, *choice)
         if not item.state.is_settled:
-            self.page.messages.info(
-                _("Saved on this computer. It will sync when the school network is available.")
-            )
+            self.page.messages.pending()
 
 
 def _describe_accepted(body: ItemBody, locale: Locale) -> str:
