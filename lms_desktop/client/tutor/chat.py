@@ -23,8 +23,9 @@ from lms_desktop.client.tutor.exchanges import (
     Exchange,
     attach_record_answers,
 )
+from lms_desktop.client.tutor.quotes import SplitQuote, split_quote
 from lms_desktop.i18n import N_, _, ngettext
-from lms_desktop.protocol.tutor import RelevanceReason
+from lms_desktop.protocol.tutor import RECORD_LOOKUP_REASONS, RelevanceReason
 from lms_desktop.trust.tutor_messages import has_supported_text
 
 OFFER_REASONS = (RelevanceReason.PRACTICE, RelevanceReason.WHICH_DOCUMENT)  # shown as buttons, not as quotes
@@ -37,6 +38,21 @@ SEQUENCE_REASONS = (  # all their quotes belong to the answer
     RelevanceReason.DRAFT,
     RelevanceReason.REPHRASE,
     RelevanceReason.CONFIRMED,
+)
+
+_WITHOUT_LEAD = (  # their quotes are background reading, or may not answer the question
+    *OFFER_REASONS,
+    *RECORD_LOOKUP_REASONS,
+    RelevanceReason.SUMMARY,
+    RelevanceReason.TASK,
+    RelevanceReason.HINT,
+    RelevanceReason.BIGGER_HINT,
+    RelevanceReason.WORKED_EXAMPLE,
+    RelevanceReason.DRAFT,
+    RelevanceReason.CONFIRMED,
+    RelevanceReason.WEAK_MATCH,
+    RelevanceReason.TRACEBACK,
+    RelevanceReason.WORK_CHECK,
 )
 
 
@@ -183,6 +199,22 @@ class ExchangeState:
         return self.exchange is not None and self.exchange.is_withheld
 
     @property
+    def has_direct_answer(self) -> bool:
+        """Whether the first source is offered as the answer, rather than as a hint or a guess."""
+        return bool(self.sources) and self.reason_code not in _WITHOUT_LEAD
+
+    @property
+    def split_quote(self) -> SplitQuote | None:
+        """The first source with its best sentence apart, or None if it must be shown whole."""
+        is_example = self.reason_code in SEQUENCE_REASONS and len(self.sources) > 1
+        return split_quote(self.sources[0]) if self.has_direct_answer and not is_example else None
+
+    @property
+    def leads_with_generated_text(self) -> bool:
+        """Whether the language model's text comes first. Unconfirmed text follows the quotes instead."""
+        return bool(self.generated_text) and self.is_supported
+
+    @property
     def generated_text(self) -> str:
         """The language model's text to display. It is empty if the quoted passages are the whole answer.
 
@@ -223,23 +255,18 @@ def state_from_exchange(exchange: Exchange) -> ExchangeState:
 
 
 def relevance_label(state: ExchangeState) -> str:
-    """Return a localised label for the result of the relevance check, or "" if none applies."""
+    """Return a localised label that warns of a poor match with the course, or "" if nothing is wrong."""
     if state.help_text or (state.exchange is not None and state.exchange.is_records_lookup):
         return ""
     if state.exchange is not None and state.exchange.is_work_check:
-        return ""  # its tick would look like a verdict
-    if state.reason_code in (
-        RelevanceReason.SUMMARY,
-        RelevanceReason.WHICH_DOCUMENT,
-        RelevanceReason.PRACTICE,
-    ):
+        return ""  # a label would look like a verdict
+    if state.reason_code in (RelevanceReason.SUMMARY, *OFFER_REASONS):
         return ""
     if state.confirmed and state.status is AnswerStatus.ANSWERED:
         return _("Answered on request")
     if state.exchange is not None and state.exchange.is_weak_match:
         return _("Possibly related to this course")
     return {
-        AnswerStatus.ANSWERED: _("Related to this course"),
         AnswerStatus.BORDERLINE: _("Possibly related to this course"),
         AnswerStatus.DECLINED: _("Not found in this course"),
     }.get(state.status or AnswerStatus.UNFINISHED, "")

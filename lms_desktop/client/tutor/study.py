@@ -1,10 +1,32 @@
-"""The materials for which a button can request a summary or review questions."""
+"""The materials for which a button can request study help, and the questions that the tutor suggests."""
 
+from typing import Final, NamedTuple
+
+from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.sources import Source, list_documents
 from lms_desktop.client.session import Session
+from lms_desktop.client.tutor.tutor import StudyKind, StudyTask
 from lms_desktop.file_types import is_indexable
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.plan import NO_SECTION
 from lms_desktop.school.tutor.tutor import DocumentKind
 from lms_desktop.text.words import natural_key
+
+MAX_SUGGESTIONS: Final = 3
+
+
+class Suggestion(NamedTuple):
+    """A message that starts a conversation, and the study help that it requests, if any."""
+
+    text: str
+    study: StudyTask | None = None
+
+
+class Suggestions(NamedTuple):
+    """Questions about one section of a course. `section` is its title, or "" if the course has none."""
+
+    section: str = ""
+    questions: tuple[Suggestion, ...] = ()
 
 
 async def list_study_materials(session: Session, *, course: int) -> list[Source]:
@@ -25,3 +47,36 @@ async def list_study_materials(session: Session, *, course: int) -> list[Source]
             for number, name in names.items()
         ]
     return materials
+
+
+async def suggest_questions(session: Session, *, course: int) -> Suggestions:
+    """Suggest up to `MAX_SUGGESTIONS` questions about the published materials of the current week."""
+    section, materials = await _list_current_materials(session, course)
+    summaries = [
+        Suggestion(
+            _("Give me the main points of “{title}”").format(title=material.title),
+            StudyTask(StudyKind.SUMMARY, material.document, material.file),
+        )
+        for material in materials
+    ]
+    return Suggestions(section, tuple(summaries[:MAX_SUGGESTIONS]))
+
+
+async def _list_current_materials(session: Session, course: int) -> tuple[str, list[Source]]:
+    """Return the title of the section that the class has reached, and one source for each of its materials.
+
+    If that section has nothing to read, or no work has a date, it is the last section that has.
+    """
+    plan = await load_plan(session, course)
+    readable = {source.document: source for source in await list_study_materials(session, course=course)}
+    sections: dict[int, list[Source]] = {}
+    for item in plan.items:
+        if item.record in readable and not (item.is_heading or item.archived):
+            sections.setdefault(item.section, []).append(readable[item.record])
+    if not sections:
+        return "", []
+    current = plan.current_section(await session.now_ms())
+    if current == NO_SECTION or current not in sections:
+        current = list(sections)[-1]
+    heading = plan.find(current)
+    return heading.title if heading else "", sections[current]

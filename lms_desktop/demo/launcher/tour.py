@@ -148,7 +148,7 @@ async def _has_released_grade(session: Session, after: int) -> bool:
 
 
 async def _show_tutor(shell: Shell, options: LauncherOptions) -> None:
-    from lms_desktop.views.tutor.tutor_chat import TutorChatPage  # slow to import
+    from lms_desktop.views.chat.tutor_chat import TutorChatPage  # slow to import
 
     for course in await list_courses(shell.session):
         if course.content.title == options.course:

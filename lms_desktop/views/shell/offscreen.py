@@ -20,12 +20,12 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.school.machines.lifecycle import MAX_IDLE_MINUTES
+from lms_desktop.views.chat.tutor_chat import TutorChatPage
 from lms_desktop.views.screen.chat_state import TutorChat
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.event_loop import QtEventLoop
 from lms_desktop.views.shell.language import apply_language
 from lms_desktop.views.shell.window import AppWindow
-from lms_desktop.views.tutor.tutor_chat import TutorChatPage
 from lms_desktop.views.viewer.pdf_canvas import PdfCanvas
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.theme import make_application, theme

@@ -79,7 +79,7 @@ PAGES = {
     "report_card": ("report_cards.card_view", "OwnCardPage"),
     "transcripts": ("report_cards.transcripts", "TranscriptsPage"),
     "practice": ("quizzes.attempts.practice", "PracticePage"),
-    "ask": ("tutor.tutor_chat", "TutorChatPage"),
+    "ask": ("chat.tutor_chat", "TutorChatPage"),
     "questions": ("messages.student_messages", "StudentMessagesPage"),
     "staff_questions": ("messages.staff_messages", "StaffMessagesPage"),
     "tutor": ("tutor.tutor_management", "TutorManagementPage"),

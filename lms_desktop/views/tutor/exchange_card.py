@@ -1,4 +1,4 @@
-"""Widgets for one tutor exchange: the question, relevance check, citations and answer."""
+"""Widgets for one tutor exchange: the question, its answer and the answer's sources."""
 
 from __future__ import annotations
 
@@ -40,6 +40,7 @@ from lms_desktop.views.widgets.common import (
     Banner,
     Card,
     RowButton,
+    add_to_layout,
     button,
     clear_layout,
     hbox,
@@ -48,6 +49,8 @@ from lms_desktop.views.widgets.common import (
     pill,
     plain_tooltip,
     relabel,
+    restyle,
+    set_visible,
     vbox,
     wrap_layout,
 )
@@ -64,12 +67,8 @@ _LINKS = {
     LinkTarget.GRADES: ("grades", N_("View my grades")),
 }
 ATTACHMENT_HEIGHT = 110  # pixels; longer attachments scroll
+BUBBLE_PADDING = 16  # pixels on each side of a question
 REDRAW_INTERVAL_MS = 60  # throttles layout while an answer streams
-RELEVANCE_ICONS = {
-    AnswerStatus.ANSWERED: ("check-circle", "success"),
-    AnswerStatus.BORDERLINE: ("info", "warning"),
-    AnswerStatus.DECLINED: ("alert", "warning"),
-}
 
 
 class RecordAnswerCard(Card):
@@ -133,26 +132,26 @@ class _PassageLabel(RichTextLabel):
 
     def __init__(self, object_name: str, source: Source) -> None:
         super().__init__(object_name, source.location)
-        self._spans = (source.emphasis,) if source.emphasis else ()
-        if self._spans:
-            self.rendered.connect(self._emphasise)
+        self._source = source
+        self.rendered.connect(self._emphasise)
         self.set_text(source.quote)
 
     def _emphasise(self) -> None:
-        self.embolden(map_spans(self.text(), self.plain_text(), self._spans))
+        if self._source.emphasis and self.text() == self._source.quote:
+            self.embolden(map_spans(self.text(), self.plain_text(), (self._source.emphasis,)))
 
 
 def create_source_card(
     object_name: str, source: Source, number: int, on_click: Callable[[], Any]
 ) -> RowButton:
-    """Create a clickable card with a quoted passage and its location. `number` 0 omits the index badge."""
+    """Create a clickable card with a quoted passage and its location. `number` 0 shows an icon instead."""
     quote = _PassageLabel(f"{object_name}.quote", source)
     quote.setAttribute(Qt.WidgetAttribute.WA_TransparentForMouseEvents)
     quote.setFocusPolicy(Qt.FocusPolicy.NoFocus)
     if not source.quote:
         quote.hide()
-    lead = [pill(str(number), "accent")] if number else []
-    heading = hbox(*lead, label(source.location, "strong", wrap=True), gap=8, stretch=len(lead))
+    badge = pill(str(number), "accent") if number else IconLabel("book", "accent", 16)
+    heading = hbox(badge, label(source.location, "strong", wrap=True), gap=8, stretch=1)
     content = hbox(
         vbox(heading, quote, gap=4),
         IconLabel("chevron-right", "muted", 16),
@@ -173,8 +172,85 @@ def create_source_card(
     return card
 
 
+def _create_toggle(text: str, object_name: str) -> QPushButton:
+    toggle = button(text, object_name, kind="link", icon_name="chevron-down")
+    toggle.setCheckable(True)
+    toggle.toggled.connect(
+        lambda shown: toggle.setIcon(icon("chevron-up" if shown else "chevron-down", "accent"))
+    )
+    return toggle
+
+
+class _QuotesCard(Card):
+    """An answer's quotes: the best sentence in large type, and below it the sources."""
+
+    def __init__(self, name: str, open_source: Callable[[Source], Any]) -> None:
+        super().__init__(gap=10, role="answer")
+        self._name = name
+        self._open_source = open_source
+        self.hide()
+
+    def show_quotes(self, state: ExchangeState) -> None:
+        """Replace the contents. Further sources are collapsed unless they all belong to the answer."""
+        clear_layout(self.body)
+        sources = () if state.reason_code in OFFER_REASONS else state.sources
+        self.setVisible(bool(sources))
+        if not sources:
+            return
+        is_sequence = state.reason_code in SEQUENCE_REASONS
+        cards = [
+            create_source_card(
+                f"{self._name}.source.{number}",
+                source,
+                number if is_sequence and len(sources) > 1 else 0,
+                partial(self._open_source, source),
+            )
+            for number, source in enumerate(sources, 1)
+        ]
+        self.body.addWidget(label(_("From the course materials"), "eyebrow"))
+        toggles = []
+        if (split := state.split_quote) is not None:
+            passage = cards[0].findChild(_PassageLabel)
+            if state.leads_with_generated_text:
+                toggles += self._fold(passage, split.lead, is_complete=not split.preview)
+            else:
+                lead = RichTextLabel(f"{self._name}.lead", _("Answer"), split.lead)
+                lead.setProperty("role", "lead")
+                lead.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
+                self.body.addWidget(lead)
+                toggles += self._fold(passage, split.preview, is_complete=split.is_complete)
+        self.body.addWidget(cards[0])
+        further = cards[1:]
+        if further and not is_sequence:
+            text = ngettext("{n} more source", "{n} more sources", len(further)).format(n=len(further))
+            toggles.append(_create_toggle(text, f"{self._name}.more"))
+            for card in further:
+                card.hide()
+                toggles[-1].toggled.connect(card.setVisible)
+        if toggles:
+            self.body.addLayout(hbox(*toggles, None))
+        add_to_layout(self.body, tuple(further))
+
+    def _fold(self, passage: RichTextLabel, preview: str, *, is_complete: bool) -> list[QPushButton]:
+        """Shorten a passage to `preview`, and return the button that restores it, if it needs one."""
+        whole = passage.text()
+        passage.set_text(preview)
+        passage.setVisible(bool(preview))
+        if is_complete:
+            return []
+        toggle = _create_toggle(_("Whole passage"), f"{self._name}.whole")
+        toggle.toggled.connect(lambda is_open: passage.set_text(whole if is_open else preview))
+        return [toggle]
+
+
 class ExchangeCard(QFrame):
-    """Displays an exchange as it progresses. Unchanged parts are not rebuilt, so they keep focus."""
+    """Displays an exchange as it progresses. Unchanged parts are not rebuilt, so they keep focus.
+
+    Attributes:
+        bubble: The question, with any attached work.
+        reply: Everything that the tutor replied.
+        follow_up: A layout at the end, for what the page offers after this answer.
+    """
 
     def __init__(self, name: str, actions: ExchangeActions, zone: str, *, show_author: bool = False) -> None:
         super().__init__()
@@ -188,38 +264,38 @@ class ExchangeCard(QFrame):
         self._redraw_timer = QTimer(self, singleShot=True, interval=REDRAW_INTERVAL_MS)
         self._redraw_timer.timeout.connect(self._flush_pending)
         self._byline = label("", "small")
+        set_visible(self._byline, show_author)
         self.question = label("", wrap=True, selectable=True)
         self.attachment = text_edit(f"{name}.shown", _("Attached work"), "", ATTACHMENT_HEIGHT)
         self.attachment.setMaximumHeight(ATTACHMENT_HEIGHT)
         self.attachment.setReadOnly(True)
-        question_frame = QFrame()
-        question_frame.setProperty("role", "asked")
-        question_frame.setLayout(
-            vbox(self._byline, self.question, self.attachment, gap=2, margins=(14, 10, 14, 10))
-        )
+        self.bubble = QFrame()
+        self.bubble.setProperty("role", "asked")
+        margins = (BUBBLE_PADDING, 10, BUBBLE_PADDING, 10)
+        self.bubble.setLayout(vbox(self._byline, self.question, self.attachment, gap=2, margins=margins))
+        question_row = hbox(None, self.bubble, gap=0)
+        question_row.setStretch(1, 6)
         self._safety_card = SafetyCard(
             f"{name}.help",
             (lambda: actions.report_risk(self.question.text())) if actions.report_risk else None,
         )
-        self._check_icon = IconLabel("check-circle", "success", 18)
+        self._check_icon = IconLabel("info", "warning", 18)
         self._check = label("", "small", wrap=True)
         self._check_row = wrap_layout(hbox(self._check_icon, self._check, gap=8, stretch=1))
         self._records = RecordAnswerCard(f"{name}.records", zone, actions.navigate)
         self._note = Banner("", "warning")
         self._relevance = vbox(gap=8)
-        self._sources = vbox(gap=8)
-        self._pages = wrap_layout(self._sources)
-        self._pages.hide()
+        self._pages = _QuotesCard(name, actions.open_source)
         self._engine = label("", "small", wrap=True)
         self.answer = GeneratedText(f"{name}.answer")
         self._unsupported_note = label("", "small", tone="warning", wrap=True)
-        self._generated_title = label("", "strong")
+        self._generated_title = label("", "eyebrow")
         self._generated = Card(
             hbox(self._generated_title, pill(_("AI"), "warning"), None),
-            self._engine,
             self.answer,
             self._unsupported_note,
-            gap=6,
+            self._engine,
+            role="answer",
         )
         self._withheld = label(_(WITHHELD_MESSAGE), "small", wrap=True)
         self._withheld.hide()
@@ -231,22 +307,25 @@ class ExchangeCard(QFrame):
         self._explain = hbox(gap=8)
         self._explain_row = wrap_layout(self._explain)
         self._explain_row.hide()
-        self.setLayout(
+        self._next_steps = hbox()
+        self.follow_up = vbox()
+        self.reply = wrap_layout(
             vbox(
-                self._safety_card,
-                question_frame,
                 self._check_row,
-                self._waiting,
                 self._records,
                 self._note,
                 self._relevance,
                 self._generated,
+                self._waiting,
                 self._footer,
                 self._pages,  # below the notices, because three quotes can be taller than the window
                 self._withheld,
                 self._explain_row,
                 gap=10,
             )
+        )
+        self.setLayout(
+            vbox(self._safety_card, question_row, self.reply, self._next_steps, self.follow_up, gap=12)
         )
 
     def show_state_throttled(self, state: ExchangeState) -> None:
@@ -267,13 +346,7 @@ class ExchangeCard(QFrame):
     def show_state(self, state: ExchangeState) -> None:
         """Update the card immediately."""
         self.state = state
-        author = state.name if self._show_author else _("You")
-        time_text = format_datetime(state.asked_ms, self._zone, now_ms()) if state.asked_ms else ""
-        self._byline.setText("  ·  ".join(part for part in (author, time_text) if part))
-        self.question.setText(state.question)
-        if self._has_changed("shown", state.attached_text):
-            self.attachment.setPlainText(state.attached_text)
-            self.attachment.setVisible(bool(state.attached_text))
+        self._show_question(state)
         self._safety_card.set_text(state.help_text)
         self._show_check(state)
         self._records.show_exchange(state.exchange)
@@ -291,12 +364,8 @@ class ExchangeCard(QFrame):
         ):
             clear_layout(self._relevance)
             self._show_relevance(state)
-        if self._has_changed("sources", state.sources):
-            clear_layout(self._sources)
-            self._show_sources(
-                () if state.reason_code in OFFER_REASONS else state.sources,
-                state.reason_code in SEQUENCE_REASONS,
-            )
+        if self._has_changed("sources", (state.sources, state.reason_code, state.leads_with_generated_text)):
+            self._pages.show_quotes(state)
         self._withheld.setVisible(state.is_withheld)
         self._generated.setVisible(bool(state.generated_text))
         if state.generated_text:
@@ -318,17 +387,32 @@ class ExchangeCard(QFrame):
         ):
             clear_layout(self._footer)
             self._show_footer(state)
+            self._show_next_steps(state)
             self._show_explain(state)
         if state.generated_text:
             self._place_generated(state.is_supported)
+
+    def _show_question(self, state: ExchangeState) -> None:
+        time_text = format_datetime(state.asked_ms, self._zone, now_ms()) if state.asked_ms else ""
+        self._byline.setText("  ·  ".join(part for part in (state.name, time_text) if part))
+        self.bubble.setToolTip(time_text)
+        self.question.setText(state.question)
+        if self._has_changed("shown", state.attached_text):
+            self.attachment.setPlainText(state.attached_text)
+            self.attachment.setVisible(bool(state.attached_text))
+        if not state.attached_text and not self._show_author:
+            # A wrapping label does not ask for the width of its text, so measure it.
+            text_width = self.question.fontMetrics().size(0, state.question).width()
+            self.bubble.setMaximumWidth(text_width + 2 * BUBBLE_PADDING + 4)
 
     def _place_generated(self, is_supported: bool) -> None:
         """Put generated text above the quotes only if they support some of it."""
         self._generated_title.setText(_("Generated answer") if is_supported else _(UNCONFIRMED_TITLE))
         if self._has_changed("supported", is_supported):
-            layout = cast(QBoxLayout, self.layout())
+            restyle(self.answer, role="lead" if is_supported else "")
+            layout = cast(QBoxLayout, self.reply.layout())
             layout.removeWidget(self._generated)
-            layout.insertWidget(layout.indexOf(self._footer) if is_supported else -1, self._generated)
+            layout.insertWidget(layout.indexOf(self._waiting) if is_supported else -1, self._generated)
 
     def _has_changed(self, part: str, value: Any) -> bool:
         if self._rendered.get(part, self) == value:
@@ -339,43 +423,8 @@ class ExchangeCard(QFrame):
     def _show_check(self, state: ExchangeState) -> None:
         text = relevance_label(state)
         self._check_row.setVisible(bool(text))
-        if text and state.status is not None:
-            is_weak = state.exchange is not None and state.exchange.is_weak_match
-            self._check_icon.set_icon(*RELEVANCE_ICONS[AnswerStatus.BORDERLINE if is_weak else state.status])
-            self._check.setText(text)
-
-    def _show_sources(self, sources: tuple[Source, ...], show_all: bool) -> None:
-        """Show the answer. Further sources are collapsed unless `show_all` is set."""
-        further = []
-        self._pages.setVisible(bool(sources))
-        if sources:
-            self._sources.addWidget(label(_("From the course materials"), "strong"))
-        for number, source in enumerate(sources, 1):
-            card = create_source_card(
-                f"{self.objectName()}.source.{number}",
-                source,
-                number,
-                lambda source=source: self._actions.open_source(source),
-            )
-            if number == 1 or show_all:
-                self._sources.addWidget(card)
-            else:
-                further.append(card)
-        if further:
-            self._add_collapsed(further)
-
-    def _add_collapsed(self, cards: list[RowButton]) -> None:
-        text = ngettext("{n} more source", "{n} more sources", len(cards)).format(n=len(cards))
-        toggle = button(text, f"{self.objectName()}.more", kind="link", icon_name="chevron-down")
-        toggle.setCheckable(True)
-        toggle.toggled.connect(
-            lambda shown: toggle.setIcon(icon("chevron-up" if shown else "chevron-down", "accent"))
-        )
-        self._sources.addLayout(hbox(toggle, None))
-        for card in cards:
-            card.hide()
-            self._sources.addWidget(card)
-            toggle.toggled.connect(card.setVisible)
+        self._check.setText(text)
+        self._check_icon.set_icon("alert" if state.status is AnswerStatus.DECLINED else "info", "warning")
 
     def _show_relevance(self, state: ExchangeState) -> None:
         is_lookup = state.exchange is not None and state.exchange.is_records_lookup
@@ -504,12 +553,17 @@ class ExchangeCard(QFrame):
             buttons.append(button(_("Try again"), name, kind="primary", on_click=lambda: retry(state)))
         if state.failure and state.failure != "cancelled" and self._actions.ask_instructor is not None:
             buttons.append(self._create_instructor_button(state, _("Ask the instructor"), ""))
-        elif state.exchange and state.exchange.may_need_instructor and self._actions.ask_instructor:
-            is_about_deadline = state.exchange.is_records_lookup
-            text = _("Ask the instructor for more time") if is_about_deadline else _("Ask the instructor")
-            buttons.append(self._create_instructor_button(state, text, ""))
         if buttons:
             self._footer.addLayout(hbox(*buttons, None))
+
+    def _show_next_steps(self, state: ExchangeState) -> None:
+        """Offer the instructor below an answer that may not be enough."""
+        clear_layout(self._next_steps)
+        exchange = state.exchange
+        if exchange and exchange.may_need_instructor and not state.failure and self._actions.ask_instructor:
+            is_about_deadline = exchange.is_records_lookup
+            text = _("Ask the instructor for more time") if is_about_deadline else _("Ask the instructor")
+            add_to_layout(self._next_steps, (self._create_instructor_button(state, text, ""), None))
 
     def _on_cancel(self) -> None:
         if self._actions.cancel is not None:

@@ -49,7 +49,7 @@ from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.theme import theme
 
-COMPOSER_LINE_RANGE = (2, 7)  # minimum and maximum height
+COMPOSER_LINE_RANGE = (1, 7)  # minimum and maximum height
 
 
 class Composer(PlainTextEdit):

@@ -118,10 +118,9 @@ def test_a_student_reads_three_chapters_and_asks_the_tutor(
     mia.window.shell.navigate(Route("course", course))
     mia.press("course.ask")
     page = mia.page
-    mia.wait_for_text("Tutor on A")
     page.composer.setPlainText("What is friction?")
     mia.press("ask.send", settle=False)
-    mia.wait_for_text("Related to this course")
+    mia.find("ask.exchange.1.source.1")
     mia.wait_until(lambda: not page._chat.is_running)
     sources = page._chat.states[0].sources
     assert sources[0].title == "2.1 Forces"

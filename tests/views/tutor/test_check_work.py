@@ -18,22 +18,22 @@ def test_wrong_calculation_is_pointed_out_and_saved(mia: Actor, school, run) -> 
     mia.run.until(
         lambda: page._state is not None and page._state.state == "ready", timeout_s=INDEXING_TIMEOUT_S
     )
-    assert not mia.find("ask.check").isEnabled()
+    assert not page._check_action.isEnabled()
     page.composer.setPlainText("2x + 3 = 11\n2x = 14\nx = 7")
-    mia.press("ask.check", settle=False)
+    mia.choose_menu_item("ask.actions", "ask.check")
     mia.wait_for_text("The first mistake that I found is in “2x = 14” (line 2)")
     mia.wait_for_text("without changing its sign")
     mia.wait_until(lambda: not page._chat.is_running)
     mia.settle()
     assert mia.find("ask.exchange.1.instructor").isVisible()
-    assert not page._cards[0]._check_row.isVisible(), "a tick would look like a verdict"
+    assert not page._cards[0]._check_row.isVisible(), "a label would look like a verdict"
     table = mia.find("ask.exchange.1.lines")
     assert table.isVisible()
     assert "2x = 14$ | **does not follow**" in table.text()
     assert find_label_problems(mia.window) == []
 
     page.attachment.text.setPlainText("1 - 0.3 * 0.3 = 0.91")
-    mia.press("ask.check", settle=False)
+    mia.choose_menu_item("ask.actions", "ask.check")
     mia.wait_for_text("I cannot tell whether your method")
     mia.wait_until(lambda: not page._chat.is_running)
     mia.settle()

@@ -215,7 +215,7 @@ def test_student_revises_for_a_test(
     mia.press("ask.exchange.2.choice.1")
     assert [source.title for source in answer(mia, 3).sources] == ["Enzyme action"]
 
-    mia.press("ask.summary")
+    mia.choose_menu_item("ask.more", "ask.more.summary")
     mia.dialog("summary").submit()
     assert answer(mia, 4).sources[0].title == "Check yourself"
 

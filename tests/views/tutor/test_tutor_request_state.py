@@ -28,9 +28,9 @@ from tests.views import sample_conversations
 
 def test_relevance_result_text() -> None:
     states = sample_conversations.states()
-    assert relevance_label(states["answered"]) == "Related to this course"
+    assert relevance_label(states["answered"]) == ""
     assert relevance_label(states["declined"]) == "Not found in this course"
-    assert relevance_label(state_from_exchange(sample_conversations.exchange())) == "Related to this course"
+    assert relevance_label(state_from_exchange(sample_conversations.exchange())) == ""
     assert relevance_label(states["queued"]) == ""
     confirmed = replace(states["answered"], confirmed=True)
     assert relevance_label(confirmed) == "Answered on request"
@@ -53,7 +53,7 @@ def test_safety_message_comes_first_and_replaces_refusal(themed_app, qtbot) -> N
     state = sample_conversations.states()["care"]
     card.show_state(state)
     card.show()
-    _note, message, _author, question = (
+    _note, message, question = (
         widget.text() for widget in card.findChildren(QLabel) if widget.isVisible() and widget.text()
     )
     assert (message, question) == (DEFAULT_SAFETY_MESSAGE, state.question)

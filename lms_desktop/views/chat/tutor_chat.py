@@ -6,8 +6,8 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from PySide6.QtCore import Qt, QTimer
-from PySide6.QtWidgets import QMenu, QWidget
+from PySide6.QtCore import QSize, Qt, QTimer
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.sources import Source
@@ -24,12 +24,13 @@ from lms_desktop.client.tutor import tutor_settings as settings_api
 from lms_desktop.client.tutor.chat import ExchangeState
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import AnswerStatus, Exchange
-from lms_desktop.client.tutor.study import list_study_materials
+from lms_desktop.client.tutor.study import Suggestion, list_study_materials, suggest_questions
 from lms_desktop.i18n import N_, _, format_integer, ngettext, pgettext
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.tutor.tutor import TutorMode, TutorPolicyRow
 from lms_desktop.text.tex_text import replace_tex
+from lms_desktop.views.chat.welcome import WelcomePanel
 from lms_desktop.views.screen.autosave import TextAutosave
 from lms_desktop.views.screen.chat_state import (
     READY_STATUS_POLL_MS,
@@ -50,13 +51,13 @@ from lms_desktop.views.widgets.common import (
     ElidedLabel,
     EmptyState,
     ScrollPage,
+    attach_menu,
     button,
     clear_layout,
     hbox,
     icon_button,
     label,
     list_row,
-    named,
     restyle,
     set_visible,
     shortcut,
@@ -66,12 +67,11 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path
 from lms_desktop.views.widgets.fields import Composer
 from lms_desktop.views.widgets.icons import IconLabel
-from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.widgets.tasks import ReloadTimer
 
-MAX_CHAT_WIDTH = 940
+MAX_CHAT_WIDTH = 860
 
 
 class TutorChatPage(Page):
@@ -104,8 +104,8 @@ class TutorChatPage(Page):
         self._history: tuple[Conversation, ...] = ()
         self._is_student = context.session.person.role == Role.STUDENT
         self._subtitle = ElidedLabel("", "muted")
-        self._status = label("", "small")
-        self._status_icon = IconLabel("tutor", "muted", 16)
+        self._is_queued = False  # the typed question is sent when the current answer ends
+        self._status = Banner()
         self._notice = Banner("", "warning")
         self._build_header()
         self._build_transcript()
@@ -116,10 +116,11 @@ class TutorChatPage(Page):
             vbox(
                 self._header,
                 self._scroll,
+                self._status,
                 self._notice,
                 self._footer,
-                gap=6,
-                margins=(24, 8, 12, 8),
+                gap=4,
+                margins=(20, 12, 12, 6),
                 stretch=1,
             )
         )
@@ -145,48 +146,50 @@ class TutorChatPage(Page):
 
     def _build_header(self) -> None:
         self._new_button = icon_button(
-            "plus", "ask.new", _("New conversation (Ctrl+N)"), self.new_conversation
+            "edit", "ask.new", _("New conversation (Ctrl+N)"), self.new_conversation
         )
         self._history_button = icon_button(
             "history", "ask.history", _("Conversation history (Ctrl+H)"), self.show_history
         )
-        self._more_button = icon_button("more", "ask.more", _("Save or print this conversation"))
-        menu = named(QMenu(self._more_button), "ask.more.menu", _("Save or print this conversation"))
-        menu.addAction(_("Print ...")).triggered.connect(self._print)
-        menu.addAction(_("Save as PDF ...")).triggered.connect(lambda: self._save_as(".pdf"))
-        menu.addAction(_("Save as text ...")).triggered.connect(lambda: self._save_as(".txt"))
-        self._more_button.setMenu(menu)
-        practice = button(_("Practice"), "ask.practice", on_click=lambda: self._practise(""))
-        self._summary_button = button(
-            _("Summary"),
-            "ask.summary",
-            on_click=lambda: self.tasks.start(self._choose_summary(), key="summary"),
+        more = attach_menu(
+            icon_button("more", "ask.more", _("Revise, print or save")),
+            "ask.more",
+            (
+                ("summary", "text", _("Summary ..."), self._open_summary),
+                ("practice", "quiz", _("Practice"), lambda: self._practise("")),
+                ("print", "print", _("Print ..."), self._print),
+                ("pdf", "download", _("Save as PDF ..."), lambda: self._save_as(".pdf")),
+                ("text", "download", _("Save as text ..."), lambda: self._save_as(".txt")),
+            ),
         )
-        tools = hbox(None, self._new_button, self._history_button, self._more_button, gap=2)
-        status_row = hbox(self._status_icon, self._status, None, gap=6)
+        self._summary_action, _practice, *self._export_actions = more.menu().actions()
+        more.menu().insertSeparator(self._export_actions[0])
+        title = label(_("Ask the tutor"), "title")
+        tools = hbox(self._new_button, self._history_button, more, gap=2)
         self._header = wrap_layout(
-            hbox(
-                vbox(ElidedLabel(_("Ask the tutor"), "title"), self._subtitle, status_row, gap=2),
-                vbox(hbox(self._summary_button, practice, gap=4), tools, None, gap=2),
-                stretch=0,
-            )
+            hbox(title, self._subtitle, tools, gap=12, margins=(4, 0, 0, 8), stretch=1)
         )
 
     def _build_transcript(self) -> None:
         self._exchanges = vbox(gap=24)
-        self._empty = EmptyState(
-            "tutor",
+        self._summary_button = button(
+            _("Summary"), "ask.summary", icon_name="text", on_click=self._open_summary
+        )
+        practice = button(
+            _("Practice"), "ask.practice", icon_name="quiz", on_click=lambda: self._practise("")
+        )
+        self._empty = WelcomePanel(
             _("Ask about this course") if self._is_course_wide else _("Ask about this assignment"),
             _(
-                "The tutor answers from the course materials and cites its sources. To revise, choose "
-                "Summary or Practice. "
-                "If it cannot help, you can ask your instructor."
+                "The tutor answers from the course materials and cites its sources. If it cannot help, you "
+                "can ask your instructor."
             )
             if self._is_student
             else _(
                 "The tutor answers from the course materials and cites its sources. If it cannot help, "
                 "students can ask you."
             ),
+            (self._summary_button, practice),
         )
         on_report = (lambda: self._tell_instructor(self.composer.trimmed_text)) if self._is_student else None
         self._safety_card = SafetyCard("ask.help", on_report)
@@ -207,9 +210,7 @@ class TutorChatPage(Page):
             else _("Your question about this assignment"),
             api.MAX_QUESTION_LENGTH,
         )
-        self.composer.setPlaceholderText(
-            "\n".join((self.composer.placeholderText(), _("Shift+Enter starts a new line.")))
-        )
+        self.composer.setToolTip(_("Shift+Enter starts a new line."))
         self._autosave = TextAutosave(self.composer, self.context)
         self.privacy_note = label(
             _("Your instructors and teaching assistants can read this conversation. Other students cannot.")
@@ -224,34 +225,36 @@ class TutorChatPage(Page):
         set_visible(self._help_button, self._is_student)
         self.composer.setAccessibleDescription(self.privacy_note.text())
         self.composer.sent.connect(self.ask)
+        self.composer.edited.connect(lambda: self._set_queued(False))
         self.composer.edited.connect(self._on_edit)
+        self._queued_note = ElidedLabel(_("Your question will be sent after this answer."), "small")
+        self._queued_note.hide()
         self._count = label("", "small")
         self._ask_button = button(_("&Ask"), "ask.send", kind="primary", icon_name="send", on_click=self.ask)
-        self._check_button = button(_("Chec&k my work"), "ask.check", kind="quiet", on_click=self.check_work)
-        self._check_button.setToolTip(
-            _("Type or attach a calculation or a solved equation, one step per line.")
-        )
-        self._instructor_button = button(
-            _("Ask the &instructor"),
-            "ask.instructor",
-            kind="quiet",
-            on_click=lambda: self.ask_instructor(None),
-        )
-        set_visible(self._instructor_button, self._is_student)
         self.attachment = AttachmentEditor(self)
         self.attachment.edited.connect(self._update_controls)
         self.composer.installEventFilter(self.attachment)
-        show = button(_("Attach my &work"), "ask.attach", kind="quiet", on_click=self.attachment.expand)
-        actions = (show, self._instructor_button, self._check_button, self._ask_button)
+        actions = attach_menu(
+            icon_button("plus", "ask.actions", _("Attach or check work, or ask the instructor")),
+            "ask",
+            (
+                ("attach", "paperclip", _("Attach my &work"), self.attachment.expand),
+                ("check", "check", _("Chec&k my work"), self.check_work),
+                ("instructor", "person", _("Ask the &instructor"), lambda: self.ask_instructor(None)),
+            ),
+        )
+        actions.setIconSize(QSize(20, 20))
+        _attach, self._check_action, instructor_action = actions.menu().actions()
+        instructor_action.setVisible(self._is_student)
+        input_row = hbox(actions, self.composer, self._ask_button, gap=6, margins=(0, 0, 4, 0), stretch=1)
         self._footer = wrap_layout(
             vbox(
                 self._similar_box,
-                hbox(self.privacy_note, self._help_button, stretch=0),
-                self.composer,
                 self.attachment,
-                hbox(self._autosave.notice, None, self._count),
-                FlowLayout(*actions, gap=4),
-                gap=6,
+                hbox(self._autosave.notice, None, self._queued_note, self._count, margins=(40, 0, 0, 0)),
+                input_row,
+                hbox(self.privacy_note, self._help_button, margins=(4, 2, 0, 0), stretch=0),
+                gap=2,
             )
         )
         for keys, action in {
@@ -288,6 +291,16 @@ class TutorChatPage(Page):
             self._autosave.open(name, restore=not self._chat.is_running)
             self.attachment.autosave.open(attachment)
             self.composer.setFocus()
+        if self._is_course_wide and not self._chat.states:
+            self.tasks.start(self._load_suggestions(), key="suggestions")
+
+    async def _load_suggestions(self) -> None:
+        suggestions = await suggest_questions(self.session, course=self._course)
+        self._empty.show_suggestions(suggestions, self._ask_suggestion)
+
+    def _ask_suggestion(self, suggestion: Suggestion) -> None:
+        self._start(suggestion.text, "", study=suggestion.study)
+        self.composer.setFocus()
 
     def on_changes(self, changes: ChangeSet) -> None:
         """Also refresh the answers that came from the school's records."""
@@ -302,17 +315,12 @@ class TutorChatPage(Page):
         self.show_tutor_state(await api.get_tutor_state(self.session, course=self._course))
 
     def show_tutor_state(self, state: api.TutorState) -> None:
-        """Show where the tutor runs and whether it is available."""
+        """Say so if the tutor is unavailable or not ready."""
         self._state = state
         text, tone = tutor_status_label(state)
-        if state.queued and state.state == "ready":
-            waiting = ngettext(
-                "{where}; {n} question in the queue", "{where}; {n} questions in the queue", state.queued
-            )
-            text = waiting.format(where=text, n=state.queued)
-        self._status.setText(text)
-        restyle(self._status, tone="" if tone == "success" else tone)
-        self._status_icon.set_icon("tutor", tone)
+        self._status.set_message(
+            "" if tone == "success" else text, "danger" if tone == "danger" else "accent"
+        )
         self._poll_timer.setInterval(READY_STATUS_POLL_MS if state.state == "ready" else STATUS_POLL_MS)
         self._update_controls()
 
@@ -337,19 +345,23 @@ class TutorChatPage(Page):
     def _tell_instructor(self, message: str) -> None:
         TellInstructorDialog(self, self.context, self._course, self._assignment, message).open()
 
+    @property
+    def _is_available(self) -> bool:
+        is_off = self._setting is not None and self._setting.mode is TutorMode.OFF
+        return not is_off and (self._state is None or self._state.can_ask)
+
     def _update_controls(self) -> None:
-        off = self._setting is not None and self._setting.mode is TutorMode.OFF
-        available = self._state is None or self._state.can_ask
         ready = self.composer.can_send and self.attachment.is_within_limit
-        is_idle = not self._chat.is_running and not off and available
-        self._ask_button.setEnabled(ready and is_idle)
-        self._summary_button.setEnabled(is_idle)
+        is_idle = self._is_available and not self._chat.is_running
+        self._ask_button.setEnabled(ready and self._is_available)
+        for control in (self._summary_button, self._summary_action, self._empty.suggestions):
+            control.setEnabled(is_idle)
         has_only_attachment = bool(self.attachment.attached_text) and not self.composer.trimmed_text
         has_work = ready or (has_only_attachment and self.attachment.is_within_limit)
-        self._check_button.setEnabled(has_work and is_idle)
+        self._check_action.setEnabled(has_work and is_idle)
         if (
             self.composer.trimmed_text
-            and not self._ask_button.isEnabled()
+            and not (ready and is_idle)
             and self.composer.trimmed_text != self._checked_text
         ):
             # It cannot be sent, so run the safety check while it is typed.
@@ -363,7 +375,8 @@ class TutorChatPage(Page):
         )
         self._count.setVisible(length > self.composer.max_length // 2)
         restyle(self._count, tone="danger" if self.composer.remaining_length < 0 else "")
-        self._more_button.setEnabled(any(state.exchange for state in self._chat.states))
+        for action in self._export_actions:
+            action.setEnabled(any(state.exchange for state in self._chat.states))
         self._new_button.setEnabled(bool(self._chat.states))
 
     # The conversation
@@ -373,6 +386,7 @@ class TutorChatPage(Page):
         if chat is not self._chat:
             self._chat.changed.disconnect(self._on_change)
         self._chat = chat
+        self._set_queued(False)
         self._show_help(False)
         chat.changed.connect(self._on_change)
         self._cards.clear()
@@ -391,6 +405,7 @@ class TutorChatPage(Page):
         if card is None:
             card = self._add_card(index)
             card.show_state(state)
+            self._scroll_to_answer(card, state)
         else:
             self._announce(card.state, state)
             if state.help_text and not card.state.help_text:
@@ -417,8 +432,14 @@ class TutorChatPage(Page):
         self._cards[index] = card
         self._exchanges.addWidget(card)
         self._show_help(False)
-        self._scroll.anchor_to(card)
         return card
+
+    def _scroll_to_answer(self, card: ExchangeCard, state: ExchangeState) -> None:
+        """Put an exchange at the top of the view, without its question if that would push the answer out."""
+        view = self._scroll.viewport()
+        question_height = card.bubble.layout().totalHeightForWidth(view.width() * 3 // 4)
+        is_long = question_height > view.height() // 3
+        self._scroll.anchor_to(card.reply if is_long and not state.help_text else card)
 
     def _announce(self, previous: ExchangeState | None, current: ExchangeState) -> None:
         announcement = ""
@@ -446,10 +467,26 @@ class TutorChatPage(Page):
         self.tasks.start(self._load_state(), key="state")  # the queue is now shorter
         if state.exchange is not None:
             self._autosave.finish_send()
+        was_queued = self._is_queued
+        self._set_queued(False)
+        if was_queued and state.failure in ("", "cancelled"):  # otherwise she may want to try again first
+            QTimer.singleShot(0, self, self.ask)
+
+    def _set_queued(self, is_queued: bool) -> None:
+        self._is_queued = is_queued
+        self._queued_note.setVisible(is_queued)
+        if is_queued:
+            announce(self, self._queued_note.full_text)
 
     def ask(self) -> None:
-        """Send the typed question. One that cannot be sent still gets the safety check."""
-        if self._ask_button.isEnabled() and self.composer.can_send:
+        """Send the typed question. One that cannot be sent yet still gets the safety check.
+
+        While an answer is being written, the question stays in its field, and is sent when that answer ends
+        unless it is edited meanwhile.
+        """
+        can_send = self._ask_button.isEnabled() and self.composer.can_send
+        self._set_queued(can_send and self._chat.is_running)
+        if can_send and not self._is_queued:
             self.composer.setFocus()  # the Ask button is about to be disabled
             text = self.composer.trimmed_text
             self._autosave.begin_send()
@@ -511,6 +548,9 @@ class TutorChatPage(Page):
     def _confirm(self, state: ExchangeState) -> None:
         self._start(state.question, state.attached_text, confirmed=True)
         self.composer.setFocus()
+
+    def _open_summary(self) -> None:
+        self.tasks.start(self._choose_summary(), key="summary")
 
     async def _choose_summary(self) -> None:
         materials = await list_study_materials(self.session, course=self._course)
