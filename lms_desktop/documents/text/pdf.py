@@ -1,8 +1,8 @@
-"""Recovers superscripts, code indentation and tables from the positions of a PDF page's characters."""
+"""Recovers paragraphs, superscripts, code and tables from the positions of a PDF page's characters."""
 
 import re
 from dataclasses import dataclass, field
-from itertools import groupby
+from itertools import groupby, pairwise
 from typing import Any, Final
 
 from pypdfium2 import raw
@@ -16,7 +16,9 @@ _MAX_ANALYSED_CHARS: Final = 20_000  # per page
 _MIN_TABLE_ROWS: Final = 3
 _SCRIPT_BASE: Final = re.compile(r"[\w)\]}|.,;:!?'\"’”∑∏∫]")  # not an oversized bullet
 _MAX_SCRIPT_CHARS: Final = 20  # more is ordinary text after a drop cap or a large number
+_PARAGRAPH_SPACING: Final = 1.25  # as a multiple of the page's line spacing
 # As multiples of the font size:
+_MIN_LINE_SPACING: Final = 0.9  # closer lines are cells of one row, or parts of a formula
 _CHAR_WIDTH: Final = 0.6
 _COLUMN_GAP: Final = 2.0  # between the origins of two consecutive characters
 _MAX_SCRIPT_SIZE: Final = 0.9
@@ -128,7 +130,30 @@ def _format_script(text: str, level: int) -> str:
     return script(text, raised=level > 0) if len(text) <= _MAX_SCRIPT_CHARS else f" {text}"
 
 
+def _find_paragraph_starts(lines: list[_TextLine]) -> set[int]:
+    """Return the index of the first character of each line that has extra space above it.
+
+    The page's line spacing is the lower quartile of its gaps, because most paragraphs may be a single line.
+    A line that starts in lower case continues its sentence: a tall formula can push it down.
+    """
+    gaps = [(line, _gap_between(above, line)) for above, line in pairwise(lines)]
+    spacings = sorted(gap for _line, gap in gaps if gap > _MIN_LINE_SPACING)
+    if not spacings:
+        return set()
+    min_gap = _PARAGRAPH_SPACING * spacings[len(spacings) // 4]
+    return {line.first.index for line, gap in gaps if gap > min_gap and not line.first.char.islower()}
+
+
+def _gap_between(above: _TextLine, line: _TextLine) -> float:
+    """Return the distance between two baselines, as a multiple of the smaller font size.
+
+    It is negative at the top of a new column, where the paragraph may go on.
+    """
+    return (above.last.baseline - line.first.baseline) / min(above.last.size, line.first.size)
+
+
 def _format_lines(handle: Any, lines: list[_TextLine]) -> str:
+    paragraph_starts = _find_paragraph_starts(lines)
     formatted = []
     origin = 0.0
     was_monospace = None
@@ -140,6 +165,7 @@ def _format_lines(handle: Any, lines: list[_TextLine]) -> str:
             is_monospace = all(
                 MONOSPACE_FONT.search(font_name(handle, end.index)) for end in (row.first, row.last)
             )
+            is_in_code = is_monospace and was_monospace  # listings have a line spacing of their own
             width = _CHAR_WIDTH * row.first.size
             if is_monospace != was_monospace:  # align the character grid with the block's first line
                 origin = row.first.left % width
@@ -147,6 +173,8 @@ def _format_lines(handle: Any, lines: list[_TextLine]) -> str:
             if is_table and not is_monospace:
                 formatted.append(Line(table_row(row.cells)))
             else:
+                if row.first.index in paragraph_starts and not is_in_code:
+                    formatted.append(Line(""))
                 indent = min(round((row.first.left - origin) / width), 200)
                 formatted.append(Line(" " * indent + " ".join(row.cells), is_monospace))
     return join_lines(formatted)

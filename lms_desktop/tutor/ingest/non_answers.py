@@ -7,17 +7,20 @@ Exercises are inferred from wording only in files that declare no roles.
 """
 
 import re
+from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Sequence, Set
 from dataclasses import replace
+from enum import StrEnum
 from itertools import groupby, pairwise
 from statistics import median_low
 from typing import Final
 
 from lms_desktop.text.content_roles import ContentRole
-from lms_desktop.tutor.ingest.chunking import Passage, is_title
+from lms_desktop.tutor.ingest.chunking import Passage, Span, is_title, normalize_whitespace
 
 _MAX_SETUP_SENTENCES: Final = 4  # statements in a row within an exercise; more mean that the exercises ended
 _MAX_OPTION_DISTANCE: Final = 8  # sentences from a question to its first option, and between options
+_MAX_ITEM_CHARS: Final = 160  # of an objective that has no bullet or number
 
 _QUESTION: Final = re.compile(r"[?؟？][\"'”»)\s]*$|_{4}")
 _LIST_ITEM: Final = re.compile(r"[•◦▪‣⁃●○■□➢✓*·–—\uf0a7\uf0b7-]\s|\(?\d+(?:\.\d+)*[.)]?\s")
@@ -61,6 +64,17 @@ _ASKS_FOR_OVERVIEW: Final = re.compile(
 )
 
 
+class ExclusionRule(StrEnum):
+    """The reason why a sentence is not quoted as an answer."""
+
+    OVERVIEW = "overview"  # objectives or contents
+    EXERCISE = "exercise"  # a question or an instruction, and the statements that set it up
+    MULTIPLE_CHOICE = "multiple_choice"
+    IMPERATIVE = "imperative"  # next to another excluded sentence
+    BARE_HEADING = "bare_heading"
+    PROGRAM_OUTPUT = "program_output"
+
+
 def is_question(sentence: str) -> bool:
     """Return whether a sentence ends in a question mark or has a blank to fill in."""
     return bool(_QUESTION.search(sentence))
@@ -80,6 +94,22 @@ def introduces_answer(passage: Passage, index: int) -> bool:
     return not ends_item or len(passage.non_answers) == 1
 
 
+def without_heading(passage: Passage, index: int) -> Span:
+    """Return the span of a sentence, without the short heading that `split_sentences` joined to it."""
+    start, end = passage.sentences[index]
+    heading = normalize_whitespace(passage.excerpt(start, end).rpartition("\n\n")[0])
+    return (start + len(heading) + 1 if _HEADING.fullmatch(heading) else start), end
+
+
+def is_heading(passage: Passage, index: int) -> bool:
+    """Return whether a sentence is a heading: a line without punctuation above a paragraph of prose."""
+    if index + 1 == len(passage.sentences) or not passage.sentence(index + 1).endswith("."):
+        return False
+    start = passage.sentences[index][0]
+    first_paragraph = passage.excerpt(start, passage.sentences[index + 1][1]).partition("\n\n")[0]
+    return first_paragraph == passage.sentence(index) and bool(_HEADING.fullmatch(first_paragraph))
+
+
 def asks_for_overview(question: str) -> bool:
     """Return whether a question asks for objectives or contents, which are normally not quoted."""
     return bool(_ASKS_FOR_OVERVIEW.search(question))
@@ -92,7 +122,9 @@ def mark_non_answers(passages: Iterable[Passage]) -> Iterator[Passage]:
         if file[0].block is not None:
             yield from (replace(passage, non_answers=_declared_non_answers(passage)) for passage in file)
             continue
-        marked, multiple_choice = _find_non_answers(file)
+        exclusions = find_exclusions(file)
+        marked = set().union(*exclusions.values())
+        multiple_choice = exclusions[ExclusionRule.MULTIPLE_CHOICE]
         first = 0
         for passage in file:
             count = len(passage.sentences)
@@ -122,10 +154,10 @@ def _declared_non_answers(passage: Passage) -> frozenset[int]:
     return frozenset(marked)
 
 
-def _find_non_answers(file: Sequence[Passage]) -> tuple[set[int], set[int]]:
-    """Return the indices of the sentences that explain nothing, and of those in multiple-choice questions.
+def find_exclusions(file: Sequence[Passage]) -> dict[ExclusionRule, set[int]]:
+    """Return the indices of the sentences that each rule excludes, in a file that declares no roles.
 
-    Sentences are counted through all of a file's passages.
+    Sentences are counted through all of the file's passages. Several rules can exclude the same one.
     """
     sentences = [sentence for passage in file for sentence in passage.sentences_with_lines()]
     spans = [(passage, *span) for passage in file for span in passage.sentences]
@@ -135,43 +167,74 @@ def _find_non_answers(file: Sequence[Passage]) -> tuple[set[int], set[int]]:
         for sentence, (passage, start, end) in zip(sentences, spans, strict=True)
     ]
     continues_line = [flag for passage in file for flag in passage.continued_lines()]
-    multiple_choice = set(_find_options(prose, pages, continues_line))
-    marked = {*_find_overviews(prose, pages), *_find_exercises(prose), *multiple_choice}
-    _spread_to_imperatives(sentences, marked)
-    marked.update(list(_find_bare_headings(prose, pages, marked)))
-    for index, (passage, start, end) in enumerate(spans):
-        if passage.is_code(start, end, only_output=True):
-            marked.add(index)
-    return marked, multiple_choice
+    exclusions = {
+        ExclusionRule.OVERVIEW: set(_find_overviews(prose, pages)),
+        ExclusionRule.EXERCISE: set(_find_exercises(prose)),
+        ExclusionRule.MULTIPLE_CHOICE: set(_find_options(prose, pages, continues_line)),
+    }
+    marked = set().union(*exclusions.values())
+    exclusions[ExclusionRule.IMPERATIVE] = _find_adjoining_imperatives(sentences, marked)
+    marked |= exclusions[ExclusionRule.IMPERATIVE]
+    exclusions[ExclusionRule.BARE_HEADING] = set(_find_bare_headings(prose, pages, marked))
+    exclusions[ExclusionRule.PROGRAM_OUTPUT] = {
+        index
+        for index, (passage, start, end) in enumerate(spans)
+        if passage.is_code(start, end, only_output=True)
+    }
+    return exclusions
 
 
-def _spread_to_imperatives(sentences: Sequence[str], marked: set[int]) -> None:
-    """Add imperatives such as "Calculate…" to the `marked` non-answers, where they adjoin one.
+def _find_adjoining_imperatives(sentences: Sequence[str], marked: Set[int]) -> set[int]:
+    """Return the indices of imperatives such as "Calculate…" that adjoin the `marked` non-answers.
 
     A neighbouring question is not enough, because the imperative may be the first step of its answer.
     """
+    excluded = set(marked)
     indices = range(len(sentences))
     for index in (*indices, *reversed(indices)):
-        beside = {index - 1, index + 1} & marked
+        beside = {index - 1, index + 1} & excluded
         if _IMPERATIVE.match(sentences[index]) and not all(is_question(sentences[other]) for other in beside):
-            marked.add(index)
+            excluded.add(index)
+    return excluded - marked
 
 
 def _find_overviews(sentences: Sequence[str], pages: Sequence[int]) -> Iterator[int]:
     """Yield the sentence indices of each "Objectives" or "Contents" heading and of the list below it."""
-    page = None
-    has_markers = False
+    end = 0
     for index, sentence in enumerate(sentences):
-        if heading := _OVERVIEW.search(sentence):
-            first_item = sentence[heading.end() :].strip() or "".join(sentences[index + 1 : index + 2])
-            page = pages[index]
-            has_markers = bool(_LIST_ITEM.match(first_item))
-        elif _LIST_ITEM.match(sentence) and (has_markers or sentences[index - 1].endswith(":")):
-            has_markers = True
-        elif has_markers or sentence.endswith(".") or "%" in sentence:  # a syllabus goes on to its weights
-            page = None
-        if page == pages[index]:
-            yield index
+        heading = _OVERVIEW.search(sentence)
+        if heading is None or index < end:
+            continue
+        rest_of_page = sentences[index + 1 : bisect_right(pages, pages[index])]
+        if first_item := sentence[heading.end() :].strip():  # a short heading is part of the next sentence
+            end = index + _count_list_items([first_item, *rest_of_page])
+        else:
+            end = index + 1 + _count_list_items(rest_of_page)
+        yield from range(index, end)
+
+
+def _count_list_items(sentences: Sequence[str]) -> int:
+    """Return how many sentences at the start form one list, with or without markers.
+
+    A number that does not continue the list's own numbering starts a section, as in "1. Insertion sort".
+    """
+    numbers: list[tuple[int, ...]] = []  # of the markers so far; a bullet has none
+    for count, sentence in enumerate(sentences):
+        marker = _LIST_ITEM.match(sentence)
+        if marker and (numbers or count == 0 or sentences[count - 1].endswith(":")):
+            number = tuple(map(int, re.findall(r"\d+", marker[0])))
+            if number and numbers and (not numbers[0] or number <= max(numbers)):
+                return count
+            numbers.append(number)
+        elif numbers or _is_prose(sentence):
+            return count
+    return len(sentences)
+
+
+def _is_prose(sentence: str) -> bool:
+    """Return whether a sentence without a marker ends a list. A syllabus often goes on to its weights."""
+    is_paragraph = len(sentence) > _MAX_ITEM_CHARS and not sentence.endswith(":")
+    return is_paragraph or sentence.endswith(".") or "%" in sentence
 
 
 def _find_options(
@@ -235,8 +298,8 @@ def _find_bare_headings(sentences: Sequence[str], pages: Sequence[int], marked: 
         starts_section = is_page_start or index - 1 in marked or sentences[index - 1].endswith(".")
         is_answered = pages[index + 2 : index + 3] == [pages[index]] and index + 2 not in marked
         first_line, _, rest = sentence.partition("\n")
-        is_heading = _HEADING.fullmatch(sentence) and len(rest) < len(first_line)
-        if starts_section and is_heading and index + 1 in marked and not is_answered:
+        looks_like_heading = _HEADING.fullmatch(sentence) and len(rest) < len(first_line)
+        if starts_section and looks_like_heading and index + 1 in marked and not is_answered:
             yield index
 
 

@@ -16,7 +16,12 @@ import numpy as np
 from lms_desktop.text.content_roles import ContentRole
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.chunking import Passage, normalize_whitespace
-from lms_desktop.tutor.ingest.non_answers import asks_for_overview, introduces_answer
+from lms_desktop.tutor.ingest.non_answers import (
+    asks_for_overview,
+    introduces_answer,
+    is_heading,
+    without_heading,
+)
 from lms_desktop.tutor.ingest.quoting import fits_in_quote, markdown_span
 from lms_desktop.tutor.retrieval.encoder import FloatArray
 from lms_desktop.tutor.retrieval.index import CourseIndex
@@ -24,6 +29,7 @@ from lms_desktop.tutor.retrieval.index import CourseIndex
 MAX_QUOTES: Final = 3
 MAX_QUOTE_CHARS: Final = 600  # of a task or a part of an example; an answer is a whole passage
 _LEXICAL_WEIGHT: Final = 3.0  # standard deviations added by a word unique to one passage
+_NEAR_TIE: Final = 0.1  # between two `sentence_scores`
 _STD_EPSILON: Final = 0.01  # stabilises z-scores when there are very few passages
 _SENTENCE_WEIGHT: Final = 0.7  # the whole-passage embedding gets the remainder
 _CENTROID_WEIGHT: Final = 0.5  # fraction of the course centroid subtracted from the query
@@ -174,9 +180,27 @@ def _quote_passage(hit: Hit) -> QuotedPassage:
     source = passage.quote(start, spans[last][1], round(hit.score * 1000))
     if first == last:
         return source
-    before = passage.text[start : spans[best][0]]
+    best = _choose_emphasis(hit, range(first, last + 1))
+    best_start, best_end = without_heading(passage, best)
+    before = passage.text[start:best_start]
     return msgspec.structs.replace(
         source,
-        emphasis=markdown_span(source.quote, before, passage.sentence(best)),
+        emphasis=markdown_span(source.quote, before, passage.text[best_start:best_end]),
         start_ms=passage.times_ms[best] if passage.times_ms else None,
     )
+
+
+def _choose_emphasis(hit: Hit, quoted: range) -> int:
+    """Return the index of the sentence to emphasise. A section's opening sentence wins a near tie.
+
+    That sentence usually states the point, but leaves it to the heading to name the topic. Later remarks
+    repeat the name, which the encoder rewards.
+    """
+    passage = hit.passage
+    best = hit.best_sentence
+    for index in range(best, quoted.start - 1, -1):
+        is_own_line = index + 1 in quoted and is_heading(passage, index)
+        if is_own_line or without_heading(passage, index) != passage.sentences[index]:
+            is_close = hit.sentence_scores[index] > hit.sentence_scores[best] - _NEAR_TIE
+            return index + is_own_line if is_close else best
+    return best

@@ -9,14 +9,17 @@ first course. If sentence-transformers is installed, `plain_search` is measured 
     unanswerable_warned_pct   The same for questions that it does not answer.
     first_median_chars        The length of the first passage.
     answer_cpu_s              The mean CPU time per question, on ONNX Runtime and without a language model.
+    excluded_RULE_count       The marked answers that an `ExclusionRule` keeps from being quoted.
+    excluded_layout_count     The same for running headers, contents pages and bare titles.
 """
 
+import hashlib
 import importlib.util
 import os
 import tempfile
 import time
-from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing
 from itertools import islice
 from pathlib import Path
@@ -25,6 +28,9 @@ from typing import NamedTuple
 from unittest import mock
 
 from lms_desktop.protocol.question_lists import TrialQuestion
+from lms_desktop.tutor.ingest.chunking import chunk_document
+from lms_desktop.tutor.ingest.extraction import TextCache, extract_text
+from lms_desktop.tutor.ingest.non_answers import ExclusionRule, find_exclusions
 from lms_desktop.tutor.retrieval.bert import BACKEND_VARIABLE
 from lms_desktop.tutor.standalone import Trial, load_trial_course
 from tests.bench.tutor.question_sets import MarkedCourse, MarkedQuestion, read_courses
@@ -50,11 +56,50 @@ def measure(quick: bool, folder: Path) -> dict[str, float]:
     if not courses:
         return {}
     metrics = summarize([response for course in courses for response in ask(course)])
+    metrics |= count_exclusions(courses)
     if importlib.util.find_spec("sentence_transformers"):
         from tests.bench.tutor import plain_search
 
         metrics |= plain_search.measure(courses, round(metrics["first_median_chars"]))
     return metrics
+
+
+def count_exclusions(courses: Sequence[MarkedCourse]) -> dict[str, float]:
+    """Return how many marked answers each rule removes from their course. This needs no model."""
+    counts = Counter(dict.fromkeys(("layout", *ExclusionRule), 0))
+    for course in courses:
+        texts = _read_remaining_texts(course)
+        for question in course.questions:
+            remains = {
+                stage: any(map(question.is_answered_by, stage_texts)) for stage, stage_texts in texts.items()
+            }
+            if remains["layout"]:
+                counts.update(rule for rule in ExclusionRule if not remains[rule])
+            elif remains["all"]:
+                counts["layout"] += 1
+    return {f"excluded_{rule}_count": count for rule, count in counts.items()}
+
+
+def _read_remaining_texts(course: MarkedCourse) -> dict[str, list[str]]:
+    """Return each file's text: "all" of it, after the "layout" rules, and then after each exclusion rule."""
+    texts = defaultdict(list)
+    with tempfile.TemporaryDirectory(prefix="lms-bench-") as scratch:
+        cache = TextCache(Path(scratch, "cache"))
+        for name, content in course.files.items():
+            path = Path(scratch, name)
+            path.write_bytes(content)
+            pages = extract_text(path, hashlib.sha256(content).digest(), cache).pages
+            passages = list(chunk_document(1, pages))
+            sentences = [sentence for passage in passages for sentence in passage.sentences_with_lines()]
+            texts["all"].append(" ".join(pages.values()))
+            texts["layout"].append(" ".join(sentences))
+            for rule, excluded in find_exclusions(passages).items():
+                texts[rule].append(_join_except(sentences, excluded))
+    return texts
+
+
+def _join_except(sentences: Sequence[str], excluded: Collection[int]) -> str:
+    return " ".join(sentence for index, sentence in enumerate(sentences) if index not in excluded)
 
 
 def ask(course: MarkedCourse) -> Iterator[Response]:

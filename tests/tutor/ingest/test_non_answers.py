@@ -62,6 +62,32 @@ def test_objectives_do_not_swallow_the_rest_of_a_syllabus(marker: str, rest: str
 
 
 @pytest.mark.parametrize(
+    "objectives",
+    [
+        "• tell osmosis from diffusion;\n• draw a cell in salt water.",
+        "1. Know how water enters a cell.\n2. Use a microscope safely.\n• Carry it with both hands.",
+    ],
+    ids=["bullets", "numbers"],
+)
+@pytest.mark.parametrize("heading", ["1. Osmosis", "2 Osmosis in living plant cells"])
+def test_a_numbered_section_is_not_another_objective(objectives: str, heading: str) -> None:
+    page = f"You should be able to:\n\n{objectives}\n\n{heading}\n\n{EXPLANATION}"
+    assert explanations(page) == f"{heading} {EXPLANATION}"
+
+
+@pytest.mark.parametrize(
+    "prose",
+    [
+        "This is the second of two courses on cells.",
+        f"The aims are {'to see what is too small for the eye, ' * 4}and to draw it;\n\nTextbook: Cells",
+    ],
+    ids=["sentence", "paragraph without a full stop"],
+)
+def test_prose_under_an_objectives_heading_remains(prose: str) -> None:
+    assert explanations(f"Objectives\n\n{prose}").endswith(" ".join(prose.split()))
+
+
+@pytest.mark.parametrize(
     "text",
     [
         "What moves in osmosis? Choose the best answer.\n\n(a) Salt moves in.\n(b) Nothing moves at all.",

@@ -31,6 +31,44 @@ def test_formulas_printed_by_a_browser_stay_in_their_sentences() -> None:
     ]
 
 
+def draw_lines(*lines: tuple[float, str], font: str = "Helvetica") -> bytes:
+    """Draw each text in 10-point type, that many points below the one before."""
+    canvas = Canvas(io.BytesIO())
+    canvas.setFont(font, 10)
+    baseline = 780.0
+    for gap, text in lines:
+        baseline -= gap
+        canvas.drawString(72, baseline, text)
+    return bytes(canvas.getpdfdata())
+
+
+@pytest.mark.parametrize("spacing", [12, 24], ids=["single", "double"])
+def test_extra_space_starts_a_paragraph(spacing: int) -> None:
+    pdf = draw_lines(
+        (0, "Corals on the Great Barrier"),
+        (spacing, "Reef bleach if it is too warm."),
+        (1.5 * spacing, "Degree heating weeks"),
+        (1.4 * spacing, "Heat is measured by the"),
+        (spacing, "National Weather Service."),
+    )
+    assert "\n".join(read_lines(pdf)).split("\n\n") == [
+        "Corals on the Great Barrier\nReef bleach if it is too warm.",
+        "Degree heating weeks",
+        "Heat is measured by the\nNational Weather Service.",
+    ]
+
+
+def test_extra_space_within_a_sentence_starts_no_paragraph() -> None:
+    assert "" not in read_lines(
+        draw_lines((0, "A tall formula"), (12, "pushes the next"), (18, "line down."))
+    )
+
+
+def test_extra_space_does_not_split_a_listing() -> None:
+    lines = read_lines(draw_lines((0, "A = 1"), (12, "B = 2"), (18, "C = 3"), font="Courier"))
+    assert [line.strip() for line in lines] == ["A = 1", "B = 2", "C = 3"]
+
+
 def test_columns_are_not_interleaved() -> None:
     lines = [
         "The left column starts",

@@ -58,6 +58,27 @@ def test_lone_sentence_is_not_emphasised() -> None:
     assert quote_around(passage, "Red").emphasis is None
 
 
+@pytest.mark.parametrize("heading", ["2. Light", "Light in the open ocean"])
+def test_the_sentence_below_a_heading_is_emphasised_without_it(heading: str) -> None:
+    (passage,) = chunk_page(1, 1, f"{heading}\n\nRed light is absorbed first. Blue light goes deepest.")
+    source = quote_around(passage, "Light")
+    assert source.quote.startswith(heading)
+    assert emphasised(source) == "Red light is absorbed first."
+
+
+@pytest.mark.parametrize(("opening", "expected"), [(0.75, "Red"), (0.5, "Divers")])
+def test_a_sections_opening_sentence_wins_only_a_near_tie(opening: float, expected: str) -> None:
+    (passage,) = chunk_page(1, 1, "2. Light\n\nRed is absorbed first. Divers need a light to see colours.")
+    (source,) = select_quotes([make_hit(passage, opening, 0.8)])
+    assert emphasised(source).startswith(expected)
+
+
+@pytest.mark.parametrize("line", ["Room: B204", "Office hours: Mondays at noon"])
+def test_a_short_fact_is_not_taken_for_a_heading(line: str) -> None:
+    (passage,) = chunk_page(1, 1, f"{line}\n\nBring a lab coat to every lesson. We have spare goggles.")
+    assert emphasised(quote_around(passage, line)).startswith(line)
+
+
 def test_quote_stops_at_exercises(reef: Passage) -> None:
     source = quote_around(replace(reef, non_answers=frozenset({1, 4})), "expel")
     assert source.quote.startswith("Reef-building")
