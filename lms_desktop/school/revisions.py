@@ -13,6 +13,7 @@ import msgspec
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.read_marks import pin_read_marks
 from lms_desktop.school.rules import (
     CommandContext,
     EraseFunction,
@@ -145,6 +146,7 @@ def add_revision(
     revision = require_unused_id(db, "school_revisions", "revision", ctx)
     _insert_revision(db, item, replaces, content, ctx, conflicting=conflicting)
     if not conflicting:
+        pin_read_marks(db, item, current)
         db.execute(f"UPDATE school_{item_type}s SET revision = ? WHERE {item_type} = ?", (revision, item))
     return conflicting
 
@@ -219,7 +221,7 @@ class ReaderRow(Row):
 
     Attributes:
         read: When they read it, or None.
-        current: They have read the current revision.
+        current: They have read it as it is now.
     """
 
     person: int

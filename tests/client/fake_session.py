@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from lms_desktop.client.keys.encryption import GradeContent, OverrideContent
 from lms_desktop.school.courses.overrides import Override, OverrideRow, list_overrides
 from lms_desktop.school.people.people import Role
+from lms_desktop.school.rules import active_rules_version
 from lms_desktop.wire import decode, encode
 from tests.school.world import PERMIT_SECRET, ZONE, World, make_override
 
@@ -32,6 +33,7 @@ class FakeSession:
     def __init__(self, world: World, person: int, role: Role = Role.INSTRUCTOR) -> None:
         self.zone = ZONE
         self.person = SimpleNamespace(number=person, role=role, key=1)
+        self.rules_version = active_rules_version(world.db)
         self.queries: list[str] = []
         self.decrypted_count = 0
         self.decryptor = SimpleNamespace(

@@ -98,6 +98,7 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (own_gradebooks.list_own_gradebooks, (1, CURRENT_COURSES)),
     (assignments.list_student_assignments, (1, CURRENT_COURSES)),
     (threads.list_last_student_posts, ((1, 2),)),
+    (threads.list_posts_in, ((1, 2),)),
     (submission_status.list_gradebook_statuses, ((1, 2), (1, 2), (), False)),
     (grades.list_conflicting_grades, ((1, 2), (1, 2))),
     (grades.list_grade_conflicts, (1,)),

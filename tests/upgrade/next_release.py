@@ -70,6 +70,8 @@ def migrate_tables(script: str) -> Edit:
 
 _DATABASE = "node/storage/database.py"
 _ASSIGNMENTS = "school/courses/assignments.py"
+_READ_MARKS = "school/read_marks.py"
+_AUTHOR = "(SELECT r.author FROM school_revisions r WHERE r.revision = {item})"
 _STRICTER_RULE = """
 @rule(AssignmentPublish, since={since})
 def _publish_unless_overdue(db, command, ctx):
@@ -142,22 +144,19 @@ INDEX: Final = append(
 """Without a migration, so the update replays the log."""
 COLUMN: Final = (
     replace_text(
-        _ASSIGNMENTS,
-        "school_assignments_seen (\n    assignment INTEGER NOT NULL,\n    student INTEGER NOT NULL,\n",
-        "school_assignments_seen (\n    assignment INTEGER NOT NULL,\n    student INTEGER NOT NULL,\n"
-        "    in_course INTEGER NOT NULL DEFAULT 0, -- the assignment's\n",
+        _READ_MARKS,
+        "    PRIMARY KEY (item, person)\n",
+        "    author INTEGER NOT NULL DEFAULT 0, -- the item's\n    PRIMARY KEY (item, person)\n",
     ),
+    replace_text(_READ_MARKS, "VALUES (?, ?, ?, ?)", f"VALUES (?1, ?2, ?3, ?4, {_AUTHOR.format(item='?1')})"),
     replace_text(
-        _ASSIGNMENTS,
-        'school_assignments_seen VALUES (?, ?)", (assignment.number, ctx.author)',
-        'school_assignments_seen VALUES (?, ?, ?)", (assignment.number, ctx.author, assignment.course)',
+        _READ_MARKS, "VALUES (?, ?, NULL, ?)", f"VALUES (?1, ?2, NULL, ?3, {_AUTHOR.format(item='?1')})"
     ),
-    migrate_tables("ALTER TABLE school_assignments_seen ADD COLUMN in_course INTEGER NOT NULL DEFAULT 0"),
+    migrate_tables("ALTER TABLE school_read_marks ADD COLUMN author INTEGER NOT NULL DEFAULT 0"),
 )
 """A mistake without `FILL_COLUMN`."""
 FILL_COLUMN: Final = migrate_tables(
-    """UPDATE school_assignments_seen AS s
-    SET in_course = (SELECT course FROM school_assignments a WHERE a.assignment = s.assignment)"""
+    f"UPDATE school_read_marks AS m SET author = {_AUTHOR.format(item='m.item')}"
 )
 UNVERSIONED_RULE: Final = append(_ASSIGNMENTS, _STRICTER_RULE.format(since=1))
 """A mistake: it also applies to the entries that the previous release accepted."""

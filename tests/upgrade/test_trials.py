@@ -128,7 +128,7 @@ async def test_check_finds_and_rebuilds_a_column_that_a_release_left_unfilled(
     assert "in use" in (await faulty.check_tables(node, "--rebuild")).stderr
     await asyncio.to_thread(node.stop)
     rebuild = await faulty.check_tables(node, "--rebuild")
-    assert "school_assignments_seen first differs at row 1." in rebuild.stdout, rebuild.stderr
+    assert "school_read_marks first differs at row 1." in rebuild.stdout, rebuild.stderr
     await node.restart()
     await wait_until_in_step([node])
     await assert_tables_match_log(node, faulty)

@@ -28,6 +28,7 @@ from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, sign_in, submit_file
 from tests.support.async_tests import async_test
 from tests.support.courses.course_items import add_material, archive_assignment
+from tests.support.grades.gradebook import edit
 from tests.support.paper.paper_quizzes import publish_test
 from tests.support.polling import eventually
 from tests.support.small_school.rubric import grade_sample
@@ -345,3 +346,57 @@ async def test_the_safety_message_needs_no_connection_and_leads_to_an_instructor
             await tab.press("Send", text=tab.find("value"))
             (thread,) = await list_course_threads(classroom.instructor)
             assert thread.text.startswith("I need help.")
+
+
+@async_test
+async def test_changed_items_are_news_until_they_are_opened_again(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
+        staff = classroom.instructor
+        trip = await announcements.publish(
+            staff, course=classroom.course, content=Announcement("Trip", "Soon")
+        )
+        ice = await add_material(staff, course=classroom.course, content=Material("Ice", text="It sinks."))
+        routes = {
+            f"assignment/{classroom.assignment}": "Due date changed: ",
+            f"material/{ice.record_id}": "Updated material: “Ice”",
+            f"announcement/{trip.record_id}": "Updated",
+        }
+        async with phone.tab() as app:
+            tab = Tab(app)
+
+            async def is_quiet() -> bool:
+                return "What's new" not in await tab.open("")
+
+            for route in routes:
+                await tab.open(route)
+            await eventually(is_quiet)
+            await edit(classroom, classroom.assignment, due=await staff.now_ms() + HOUR_MS)
+            await course.edit_material(
+                staff,
+                material=ice.record_id,
+                replaces=ice.record_id,
+                content=Material("Ice", text="It floats."),
+            )
+            await announcements.edit(
+                staff,
+                announcement=trip.record_id,
+                replaces=trip.record_id,
+                content=Announcement("Trip", "Now"),
+            )
+            news = await tab.open("")
+            assert "3 new items" in news
+            assert [heading for heading in routes.values() if heading not in news] == []
+            for route in routes:
+                await tab.open(route)
+            await eventually(is_quiet)
+
+            await extensions.grant_extension(
+                staff,
+                assignment=classroom.assignment,
+                students=[phone.student.person.number],
+                due_ms=await staff.now_ms() + DAY_MS,
+                reason="",
+            )
+            assert "Extension: " in await tab.open("")
+            await tab.open(f"assignment/{classroom.assignment}")
+            await eventually(is_quiet)

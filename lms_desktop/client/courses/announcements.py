@@ -39,7 +39,10 @@ async def list_recent_announcements(session: Session) -> list[AnnouncementRow]:
     now, rows = await asyncio.gather(session.now_ms(), list_own_announcements(session))
     since = now - RECENT_WINDOW_MS
     by_others = [row for row in rows if row.author != session.person.number]
-    return [row for row in by_others if row.new or row.timestamp > since][:MAX_RECENT_ANNOUNCEMENTS]
+    recent = [row for row in by_others if row.new or row.timestamp > since]
+    # An old announcement that was corrected must not be crowded out by newer ones that have been read.
+    kept = sorted(recent, key=lambda row: not row.new)[:MAX_RECENT_ANNOUNCEMENTS]
+    return [row for row in recent if row in kept]
 
 
 async def publish(session: Session, *, course: int, content: Announcement) -> WriteResult:
@@ -81,7 +84,14 @@ async def withdraw(session: Session, *, announcement: int, withdrawn: bool = Tru
 
 
 async def mark_seen(session: Session, item: AnnouncementRow) -> None:
-    """Record that the user has seen an announcement, unless that is already recorded."""
+    """Record that the user has read this revision of an announcement, unless that is already recorded."""
     if item.new:
-        label = _("Viewed “{title}”").format(title=item.content.title)
-        await session.send(AnnouncementSeen(item.announcement), label=label, wait_s=0)
+        command = AnnouncementSeen(item.announcement, item.revision)
+        if not session.supports(command):
+            command = AnnouncementSeen(item.announcement)
+        await session.send(command, label=_("Viewed “{title}”").format(title=item.content.title), wait_s=0)
+
+
+def describe_unread(item: AnnouncementRow) -> str:
+    """Return the badge of an unread announcement."""
+    return _("New") if item.seen is None else _("Updated")

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from lms_desktop.client.audit.retention import load_retention_reminder
 from lms_desktop.client.class_setup.class_teachers import is_run_by_one_person
 from lms_desktop.client.courses.announcements import list_recent_announcements
-from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.courses.overrides import Overrides, load_accommodations, load_overrides
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.key_sharing.rewrap import list_pending_rewraps
@@ -56,8 +56,11 @@ class StudentOverview:
 
     Attributes:
         practice: The newest open practice quizzes that the student has not attempted.
+        statuses: Every assignment of the student's current courses.
     """
 
+    statuses: Sequence[SubmissionStatusRow]
+    overrides: Overrides
     due: Sequence[SubmissionStatusRow]
     feedback: Sequence[SubmissionStatusRow]
     materials: Sequence[MaterialRow]
@@ -149,11 +152,14 @@ async def load_student_overview(session: Session) -> StudentOverview:
     replies = await session.query(list_unread_replies, user_id)
     announcements = await list_recent_announcements(session)
     rewraps = await list_pending_rewraps(session, CURRENT_COURSES)
-    accommodations = await load_accommodations(
+    overrides = await load_overrides(
         session, CURRENT_COURSES
     )  # Last, because it may wait for key derivation.
+    accommodations = overrides.accommodations
     statuses = await session.query(list_student_statuses, user_id, accommodations, scope=CURRENT_COURSES)
     return StudentOverview(
+        statuses,
+        overrides,
         await load_to_do(session, now, accommodations),
         await session.query(list_graded_assignments, user_id, accommodations, scope=CURRENT_COURSES),
         materials,

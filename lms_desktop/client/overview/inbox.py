@@ -41,7 +41,7 @@ from lms_desktop.client.report_cards.own_cards import list_new_cards
 from lms_desktop.client.rollover.course_setup import load_pending_copies
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.decryption import find_conflicting_version
-from lms_desktop.client.submissions.student_assignment import load_unseen_assignments
+from lms_desktop.client.submissions.unread_assignments import UnreadAssignment, load_unread_assignments
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.announcements import AnnouncementRow
@@ -171,7 +171,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
         items = [
             *_grade_items(overview, await list_new_scripts(session)),
             *_student_items(overview),
-            *await _assignment_items(session, [*overview.due, *overview.practice]),
+            *await _assignment_items(session, overview),
             *await _topic_reply_items(session),
             *await _report_card_items(session),
             *await _submission_conflict_items(session),
@@ -311,7 +311,7 @@ def _student_items(overview: StudentOverview) -> list[InboxItem]:
     materials = [
         InboxItem(
             InboxKind.MATERIAL,
-            (InboxKind.MATERIAL, row.material, row.timestamp),
+            (InboxKind.MATERIAL, row.material, row.read),
             (_("New material: “{title}”") if row.read is None else _("Updated material: “{title}”")).format(
                 title=row.content.title
             ),
@@ -343,13 +343,52 @@ def _student_items(overview: StudentOverview) -> list[InboxItem]:
     return items
 
 
-async def _assignment_items(session: Session, outstanding: Sequence[SubmissionStatusRow]) -> list[InboxItem]:
-    """Return an item per assignment that the student has not opened yet, or must resubmit."""
-    unseen = await load_unseen_assignments(session, outstanding)
+async def _assignment_items(session: Session, overview: StudentOverview) -> list[InboxItem]:
+    """Return an item per assignment that is new or has changed, or that the student must resubmit."""
+    outstanding = [*overview.due, *overview.practice]
+    returned = await _returned_work_items(session, outstanding)
+    returned_ids = {item.number for item in returned}
+    outstanding_ids = {row.assignment for row in outstanding}
+    new: list[InboxItem] = []
+    changed: list[InboxItem] = []
+    for unread in await load_unread_assignments(session, overview.statuses, overview.overrides):
+        if unread.status.assignment in returned_ids:
+            continue
+        if not unread.is_new:
+            changed.append(_unread_assignment_item(unread))
+        elif unread.status.assignment in outstanding_ids:
+            new.append(_unread_assignment_item(unread))
+    assignments = [item for item in new if item.kind is InboxKind.ASSIGNMENT]
+    topics = [item for item in new if item.kind is InboxKind.DISCUSSION]
+    return [
+        *returned,
+        *changed,  # They are never grouped, because a summary would hide a due date that has moved.
+        *_group_by_course(assignments, lambda n: ngettext("{n} new assignment", "{n} new assignments", n)),
+        *_group_by_course(topics, lambda n: ngettext("{n} new discussion", "{n} new discussions", n)),
+    ]
+
+
+def _work_kind(row: SubmissionStatusRow) -> InboxKind:
+    return InboxKind.DISCUSSION if row.kind.has_posts else InboxKind.ASSIGNMENT
+
+
+def _unread_assignment_item(unread: UnreadAssignment) -> InboxItem:
+    row = unread.status
+    kind = _work_kind(row)
+    # The key has no time, so that a series of edits gives one desktop notification.
+    key = (kind, row.assignment, unread.heading)
+    return InboxItem(
+        kind, key, unread.heading, row.course_title, unread.timestamp_ms, row.assignment, row.course
+    )
+
+
+async def _returned_work_items(
+    session: Session, outstanding: Sequence[SubmissionStatusRow]
+) -> list[InboxItem]:
+    """Return an item per assignment that staff returned, or that the student's partner unsubmitted."""
     withdrawals = await session.query(list_partner_withdrawals, session.person.number)
     withdrawn = {row.assignment: row.withdrawn for row in withdrawals}
-    returned: list[InboxItem] = []
-    new: list[InboxItem] = []
+    items = []
     for row in outstanding:
         if row.needs_resubmission:
             title = _("Resubmission requested: “{title}”")
@@ -357,23 +396,13 @@ async def _assignment_items(session: Session, outstanding: Sequence[SubmissionSt
         elif row.assignment in withdrawn:
             title = _("Your partner unsubmitted “{title}”")
             timestamp = withdrawn[row.assignment]
-        elif row.assignment in unseen:
-            title = _(row.kind.wording.announcement)
-            timestamp = unseen[row.assignment]
         else:
             continue
-        kind = InboxKind.DISCUSSION if row.kind.has_posts else InboxKind.ASSIGNMENT
+        kind = _work_kind(row)
         title = title.format(title=row.title)
         key = (kind, row.assignment, withdrawn.get(row.assignment, row.submission))
-        items = returned if row.needs_resubmission or row.assignment in withdrawn else new
         items.append(InboxItem(kind, key, title, row.course_title, timestamp, row.assignment, row.course))
-    assignments = [item for item in new if item.kind is InboxKind.ASSIGNMENT]
-    topics = [item for item in new if item.kind is InboxKind.DISCUSSION]
-    return [
-        *returned,
-        *_group_by_course(assignments, lambda n: ngettext("{n} new assignment", "{n} new assignments", n)),
-        *_group_by_course(topics, lambda n: ngettext("{n} new discussion", "{n} new discussions", n)),
-    ]
+    return items
 
 
 async def _corrected_card_items(session: Session) -> list[InboxItem]:
@@ -800,8 +829,10 @@ def _announcement_items(session: Session, announcements: Sequence[AnnouncementRo
     return [
         InboxItem(
             InboxKind.ANNOUNCEMENT,
-            (InboxKind.ANNOUNCEMENT, row.announcement, row.revision),
-            _("Announcement: “{title}”").format(title=row.content.title),
+            (InboxKind.ANNOUNCEMENT, row.announcement, row.seen),
+            (
+                _("Announcement: “{title}”") if row.seen is None else _("Updated announcement: “{title}”")
+            ).format(title=row.content.title),
             row.course_title or session.school,
             row.edited or row.timestamp,
             row.announcement,

@@ -12,14 +12,16 @@ from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.client.courses.announcements import list_own_announcements
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.errors import CannotDecryptError
-from lms_desktop.client.keys.encryption import QuestionContent
+from lms_desktop.client.keys.encryption import PostContent, QuestionContent
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.courses.courses import CourseRow, list_courses, list_groups, list_members
 from lms_desktop.school.courses.materials import list_materials
+from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.messages.threads import (
     ThreadRow,
     list_class_answers,
+    list_posts_in,
     list_student_threads,
     list_threads,
 )
@@ -107,7 +109,8 @@ async def build_index(session: Session, scope: CourseScope = CURRENT_COURSES) ->
                 SearchEntry(SearchKind.PERSON, person.person, 0, "", person.name, person.username, False)
             )
     if session.person.role is Role.STUDENT:
-        entries += await _own_question_entries(session, scope)
+        threads = await session.query(list_student_threads, session.person.number, scope=scope)
+        entries += await _thread_entries(session, threads, is_staff=False)
     entries += await _announcement_entries(session)
     return await asyncio.to_thread(index_entries, entries)
 
@@ -241,25 +244,38 @@ async def _message_entries(session: Session, course: CourseRow) -> list[SearchEn
     ]
     if course.teaches:
         rows = await session.query(list_threads, course.course, session.person.number)
-        decrypted = await session.decryptor.decrypt_all_as_staff(rows, QuestionContent)
-        entries += _question_entries(rows, decrypted, is_staff=True)
+        entries += await _thread_entries(session, rows, is_staff=True)
     return entries
 
 
-async def _own_question_entries(session: Session, scope: CourseScope) -> list[SearchEntry]:
-    rows = await session.query(list_student_threads, session.person.number, scope=scope)
-    decrypted = await asyncio.to_thread(session.decryptor.decrypt_all_as_student, rows, QuestionContent)
-    return _question_entries(rows, decrypted, is_staff=False)
-
-
-def _question_entries(
-    rows: Sequence[ThreadRow], decrypted: Sequence[QuestionContent | CannotDecryptError], *, is_staff: bool
+async def _thread_entries(
+    session: Session, rows: Sequence[ThreadRow], *, is_staff: bool
 ) -> list[SearchEntry]:
+    """Return one entry per thread, which has the text of every message that the user can decrypt."""
+    questions = await _decrypt_texts(session, rows, QuestionContent, is_staff=is_staff)
+    texts = {row.question: [text] for row, text in zip(rows, questions, strict=True)}
+    answered_ids = tuple(row.question for row in rows if row.posts)
+    posts = await session.query(list_posts_in, answered_ids) if answered_ids else []
+    replies = await _decrypt_texts(session, posts, PostContent, is_staff=is_staff)
+    for post, reply in zip(posts, replies, strict=True):
+        texts[post.question].append(reply)
     entries = []
-    for row, question in zip(rows, decrypted, strict=True):
-        if not isinstance(question, CannotDecryptError):
-            title = " ".join(replace_tex(question.text).split())[:EXCERPT_CHARS]
-            text = f"{question.text} {row.name} {row.sender_name} {row.assignment_title}"
+    for row in rows:
+        messages = [text for text in texts[row.question] if text]
+        if messages:
+            title = " ".join(replace_tex(messages[0]).split())[:EXCERPT_CHARS]
+            text = " ".join([*messages, row.name, row.sender_name, row.assignment_title])
             location = (SearchKind.QUESTION, row.question, row.course, row.course_title)
             entries.append(SearchEntry(*location, title, text, is_staff))
     return entries
+
+
+async def _decrypt_texts(
+    session: Session, rows: Sequence[EncryptedRow], kind: type[QuestionContent], *, is_staff: bool
+) -> list[str]:
+    """Return each message's text, or "" if it cannot be decrypted. Its thread explains why."""
+    if is_staff:
+        decrypted = await session.decryptor.decrypt_all_as_staff(rows, kind)
+    else:
+        decrypted = await asyncio.to_thread(session.decryptor.decrypt_all_as_student, rows, kind)
+    return ["" if isinstance(each, CannotDecryptError) else each.text for each in decrypted]

@@ -12,7 +12,6 @@ from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import get_own_permit, load_overrides
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError, UnpublishedError
-from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session, WriteResult
@@ -25,16 +24,13 @@ from lms_desktop.protocol.local import GetEnvelope, OutboxItem
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import (
     AssignmentRow,
-    AssignmentSeen,
     GradingType,
     list_assignments,
-    list_unseen_assignments,
 )
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.grading.annotations import AnnotationBatch, merge_batches
 from lms_desktop.school.grading.grades import GradeRow, GradeSeen, list_released_grade_history
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.schema import Numbers
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
     get_student_status,
@@ -49,12 +45,9 @@ from lms_desktop.school.submissions.submissions import (
 from lms_desktop.school.submissions.work_status import GradeResult
 from lms_desktop.school.years import CourseScope
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.wire import Record, decode
+from lms_desktop.wire import decode
 
 _SUPERSEDED_GRADE_OUTCOMES = (Outcome.UNKNOWN_GRADE, Outcome.NOT_RELEASED)
-
-_LOCAL_MARKS = "seen-assignments"
-_MAX_LOCAL_MARKS = 200
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,55 +191,6 @@ async def load_assignment_preview(session: Session, *, assignment: int) -> Assig
     status = initial_status(row, await get_course(session, row.course))
     deadline = StudentDeadline(status, row.content.due, await session.now_ms(), session.zone)
     return AssignmentDetails(row, deadline, "", "", (), None, (), None)
-
-
-class _LocalMarks(Record):
-    """The assignments for selected students that the user has opened on this computer, newest first.
-
-    They are kept locally, because marking them as seen in the ledger would reveal who was selected.
-    """
-
-    assignments: Numbers = ()
-
-    @property
-    def is_only_copy(self) -> bool:
-        """False, because this autosave holds none of the user's work."""
-        return False
-
-
-async def _load_local_marks(session: Session) -> tuple[int, ...]:
-    await session.wait_for_keys()
-    return (await session.local_autosaves.load(_LOCAL_MARKS, _LocalMarks) or _LocalMarks()).assignments
-
-
-async def load_unseen_assignments(
-    session: Session, statuses: Sequence[SubmissionStatusRow]
-) -> dict[int, int]:
-    """Return the publication time (Unix ms) by ID of those assignments that the student has not opened."""
-    wanted = {status.assignment for status in statuses}
-    if any(status.selected_only for status in statuses):
-        wanted -= set(await _load_local_marks(session))
-    rows = await session.query(list_unseen_assignments, session.person.number)
-    return {row.assignment: row.published for row in rows if row.assignment in wanted}
-
-
-async def mark_assignment_seen(session: Session, status: SubmissionStatusRow) -> None:
-    """Clear the student's notification of a new assignment.
-
-    Without a quorum no command is sent and the notification stays, so that the outbox is kept for real work.
-    """
-    work = status.status_at(now_ms())
-    is_announced = work.is_to_do or not (work.is_done or status.exempt)
-    if status.is_inactive or not is_announced:
-        return
-    if status.assignment not in await load_unseen_assignments(session, [status]):
-        return
-    if status.selected_only:  # A mark in the ledger would tell every computer who was selected.
-        seen = (status.assignment, *await _load_local_marks(session))
-        await session.local_autosaves.save(_LOCAL_MARKS, _LocalMarks(seen[:_MAX_LOCAL_MARKS]))
-    elif (await session.status()).quorum:
-        label = _("Viewed “{title}”").format(title=status.title)
-        await session.send(AssignmentSeen(status.assignment), label=label, wait_s=0)
 
 
 async def mark_grade_seen(session: Session, *, assignment: int) -> None:

@@ -83,7 +83,22 @@ segment's configurations in `raft_history`. `raft_erasures` has the tombstones t
 
 See `ledger.erasure` for `erasures`, and `machine.boots` for `node_boot`.
 """
-MIGRATIONS: Final = (_VERSION_1,)
+_READ_MARKS: Final = migrations.DerivedScript("""
+CREATE TABLE school_read_marks (
+    item INTEGER NOT NULL,
+    person INTEGER NOT NULL,
+    revision INTEGER,
+    timestamp INTEGER,
+    PRIMARY KEY (item, person)
+) WITHOUT ROWID;
+INSERT INTO school_read_marks SELECT material, student, revision, timestamp FROM school_reads;
+INSERT INTO school_read_marks SELECT assignment, student, NULL, NULL FROM school_assignments_seen;
+INSERT INTO school_read_marks SELECT announcement, person, NULL, timestamp FROM school_announcements_seen;
+DROP TABLE school_reads;
+DROP TABLE school_assignments_seen;
+DROP TABLE school_announcements_seen;
+""")
+MIGRATIONS: Final = (_VERSION_1, _READ_MARKS)
 """The scripts of both the log's tables and the derived ones (`migrations.DerivedScript`), in one order."""
 LOG_TABLES: Final = (
     "raft_meta",

@@ -162,13 +162,14 @@ FACT_SOURCES: Final = (
     FactSource("school_memberships", N_("Joined the class"), _OWNER_CLASS, "0", time="t.joined_at"),
     FactSource("school_memberships", N_("Left the class"), _OWNER_CLASS + _HAS_LEFT, "0", time="t.left_at"),
     FactSource("school_suspended_enrolments", N_("Enrolled until deactivation"), _COURSE, time="NULL"),
-    FactSource("school_reads", N_("Opened"), f"JOIN school_materials a USING (material) {_TITLE}"),
-    FactSource("school_assignments_seen", N_("Opened"), _ASSIGNMENT, time="NULL"),
-    FactSource(
-        "school_announcements_seen",
-        N_("Opened"),
-        f"JOIN school_announcements a USING (announcement) {_TITLE}",
-        person="t.person",
+    *(
+        FactSource(
+            "school_read_marks",
+            N_("Opened"),
+            f"JOIN school_{item_type}s a ON a.{item_type} = t.item {_TITLE}",
+            person="t.person",
+        )
+        for item_type in ("material", "assignment", "announcement")
     ),
     FactSource(
         "school_class_answers_seen", N_("Opened"), "JOIN school_class_answers r USING (answer)", "r.course"

@@ -12,6 +12,7 @@ from lms_desktop.school.courses.drafts import PUBLISHERS, DraftReference, publis
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL, require_administrator
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.read_marks import has_read_sql, mark_first_reading, mark_read
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.revisions import ReaderRow, add_first_revision, add_revision, revision_eraser
 from lms_desktop.school.rules import (
@@ -24,7 +25,7 @@ from lms_desktop.school.rules import (
     rule,
 )
 from lms_desktop.school.schema import Command, Database, Erasable, Number, Title, Trait, multiline
-from lms_desktop.wire import Record
+from lms_desktop.wire import Record, Since
 
 
 class Announcement(Record):
@@ -64,11 +65,12 @@ class AnnouncementWithdraw(Command):
 
 
 class AnnouncementSeen(Command):
-    """Mark an announcement as read by the command's author."""
+    """Record that the command's author has read a revision of an announcement. See `school.read_marks`."""
 
     TRAITS = Trait.BOOKKEEPING | Trait.RESENT
 
     announcement: Number
+    revision: Annotated[Number | None, Since(2)] = None
 
 
 register_tables("""
@@ -82,12 +84,6 @@ CREATE TABLE IF NOT EXISTS school_announcements (
     position INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS school_announcements_course ON school_announcements (course, position);
-CREATE TABLE IF NOT EXISTS school_announcements_seen (
-    announcement INTEGER NOT NULL,
-    person INTEGER NOT NULL,
-    timestamp INTEGER NOT NULL,
-    PRIMARY KEY (announcement, person)
-) WITHOUT ROWID;
 """)
 
 
@@ -210,15 +206,14 @@ def _apply_announcement_withdraw(
     N_("{who} read an announcement."),
 )
 def _apply_announcement_seen(db: Database, command: AnnouncementSeen, ctx: CommandContext) -> RuleResult:
-    """Mark an announcement as read by the command's author, keeping the time of the first reading."""
     course = _require_announcement(db, command.announcement)
     if course is not None:
         is_member = is_enrolled(db, course, ctx.author) or is_staff_or_assistant(db, course, ctx.author)
         require(is_member, Outcome.NOT_IN_COURSE)
-    db.execute(
-        "INSERT OR IGNORE INTO school_announcements_seen VALUES (?, ?, ?)",
-        (command.announcement, ctx.author, ctx.timestamp),
-    )
+    if command.revision is None:
+        mark_first_reading(db, command.announcement, ctx.author, ctx.timestamp)
+    else:
+        mark_read(db, command.announcement, command.revision, ctx)
     return RuleResult(
         (command.announcement,), Changes.ANNOUNCEMENTS, course=course, audited=False, student=ctx.author
     )
@@ -230,9 +225,9 @@ class AnnouncementRow(Row):
     Attributes:
         course: 0, with an empty `course_title`, if the announcement is school-wide.
         edited: When it was last edited, or None.
-        seen: When this person read it, or None.
-        new: It is unread, and was posted by someone else after this person joined.
-        readers: How many of the audience have read it.
+        seen: When this person read it or an earlier revision, or None.
+        new: They have not read it as it is now, and someone else posted or edited it after they joined.
+        readers: How many of the audience have read it as it is now.
         audience: The number of enrolled students, or of everyone but the author if it is school-wide.
         can_edit: This person may edit and withdraw it.
         revision_position: The log index of its current revision.
@@ -262,19 +257,21 @@ _CAN_EDIT = """CASE WHEN a.course = 0
             WHERE s.course = a.course AND s.person = :person AND s."group" = 0) END"""
 _ENROLLED_AT = """(SELECT e.timestamp FROM school_enrolments e
         WHERE e.course = a.course AND e.student = :person AND e.active)"""
+_HAS_READ = has_read_sql("d", "r")
+_OTHER_HAS_READ = has_read_sql("o", "r")
 _ANNOUNCEMENTS = f"""
 SELECT a.*, coalesce(c.title, '') AS course_title, r.content, p.name AS author_name,
     CASE WHEN a.revision <> a.announcement THEN r.timestamp END AS edited, d.timestamp AS seen,
-    NOT a.withdrawn AND d.timestamp IS NULL AND a.author <> :person AND a.timestamp >= coalesce(
+    NOT a.withdrawn AND NOT {_HAS_READ} AND :person NOT IN (a.author, r.author) AND r.timestamp >= coalesce(
         CASE WHEN a.course = 0 THEN (SELECT i.timestamp FROM school_people i WHERE i.person = :person)
             ELSE {_ENROLLED_AT} END, 0) AS new,
     CASE WHEN a.course = 0
-        THEN (SELECT count(*) FROM school_announcements_seen o
+        THEN (SELECT count(*) FROM school_read_marks o
             JOIN school_principals q ON q.number = o.person AND q.active
-            WHERE o.announcement = a.announcement AND o.person <> a.author)
-        ELSE (SELECT count(*) FROM school_announcements_seen o
+            WHERE o.item = a.announcement AND {_OTHER_HAS_READ} AND o.person <> a.author)
+        ELSE (SELECT count(*) FROM school_read_marks o
             JOIN school_enrolments e ON e.course = a.course AND e.student = o.person AND e.active
-            WHERE o.announcement = a.announcement) END AS readers,
+            WHERE o.item = a.announcement AND {_OTHER_HAS_READ}) END AS readers,
     CASE WHEN a.course = 0
         THEN (SELECT count(*) FROM school_people everyone
             JOIN school_principals q ON q.number = everyone.person AND q.active)
@@ -287,7 +284,7 @@ JOIN school_revisions r ON r.revision = a.revision
 JOIN school_people p ON p.person = a.author
 LEFT JOIN school_courses k ON k.course = a.course
 LEFT JOIN school_revisions c ON c.revision = k.revision
-LEFT JOIN school_announcements_seen d ON d.announcement = a.announcement AND d.person = :person
+LEFT JOIN school_read_marks d ON d.item = a.announcement AND d.person = :person
 """
 _NEWEST_FIRST = f"ORDER BY a.position DESC LIMIT {limits.MAX_ANNOUNCEMENTS_PER_QUERY}"
 
@@ -331,7 +328,7 @@ def list_announcement_readers(db: Database, announcement: int) -> list[ReaderRow
         ReaderRow,
         db.execute(
             f"""
-            SELECT p.person, p.name, p.username, d.timestamp AS read, d.timestamp IS NOT NULL AS current
+            SELECT p.person, p.name, p.username, d.timestamp AS read, {_HAS_READ} AS current
             FROM (
                 SELECT e.student AS person FROM school_announcements a
                 JOIN school_enrolments e ON e.course = a.course AND e.active WHERE a.announcement = :id
@@ -340,7 +337,9 @@ def list_announcement_readers(db: Database, announcement: int) -> list[ReaderRow
                     AND q.kind = 1 AND q.number <> a.author WHERE a.announcement = :id AND a.course = 0
             ) m
             JOIN school_people p ON p.person = m.person
-            LEFT JOIN school_announcements_seen d ON d.announcement = :id AND d.person = p.person
+            JOIN school_revisions r
+                ON r.revision = (SELECT revision FROM school_announcements WHERE announcement = :id)
+            LEFT JOIN school_read_marks d ON d.item = :id AND d.person = p.person
             ORDER BY {NAME_ORDER_SQL}
             """,
             {"id": announcement},

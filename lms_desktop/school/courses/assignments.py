@@ -5,6 +5,7 @@ from enum import IntEnum
 from typing import Annotated, NamedTuple
 
 from msgspec import Meta
+from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.assessment.scaling import UNSCALED, PointScale
@@ -23,7 +24,8 @@ from lms_desktop.school.courses.materials import Files
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.courses.work_kinds import WorkKind
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
+from lms_desktop.school.read_marks import has_read_sql, mark_first_reading, mark_read
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.revisions import add_revision, revision_eraser
 from lms_desktop.school.rules import (
@@ -45,6 +47,7 @@ from lms_desktop.school.schema import (
     Database,
     Erasable,
     Number,
+    Numbers,
     Points,
     Text,
     Timestamp,
@@ -56,7 +59,7 @@ from lms_desktop.school.schema import (
 )
 from lms_desktop.school.years import CURRENT_COURSES, CourseScope
 from lms_desktop.trust.receipts import MAX_FILES
-from lms_desktop.wire import Record, encode
+from lms_desktop.wire import Record, Since, decode, encode
 
 FileNames = Annotated[
     tuple[Annotated[str, single_line(limits.MAX_NAME_LENGTH)], ...], length_range(1, limits.MAX_FILE_PATTERNS)
@@ -233,11 +236,12 @@ class AssignmentClose(Command):
 
 
 class AssignmentSeen(Command):
-    """Record that a student has opened an assignment, which clears its notification on every computer."""
+    """Record that a student has opened a revision of an assignment. See `school.read_marks`."""
 
     TRAITS = Trait.BOOKKEEPING | Trait.RESENT
 
     assignment: Number
+    revision: Annotated[Number | None, Since(2)] = None
 
 
 register_tables("""
@@ -258,11 +262,6 @@ CREATE TABLE IF NOT EXISTS school_assignments (
 );
 CREATE INDEX IF NOT EXISTS school_assignments_position ON school_assignments (position);
 CREATE INDEX IF NOT EXISTS school_assignments_course ON school_assignments (course);
-CREATE TABLE IF NOT EXISTS school_assignments_seen (
-    assignment INTEGER NOT NULL,
-    student INTEGER NOT NULL,
-    PRIMARY KEY (assignment, student)
-) WITHOUT ROWID;
 """)
 
 
@@ -528,7 +527,11 @@ def _apply_assignment_close(db: Database, command: AssignmentClose, ctx: Command
 def _apply_assignment_seen(db: Database, command: AssignmentSeen, ctx: CommandContext) -> RuleResult:
     assignment = require_assignment(db, command.assignment)
     require(is_enrolled(db, assignment.course, ctx.author), Outcome.NOT_ENROLLED)
-    db.execute("INSERT OR IGNORE INTO school_assignments_seen VALUES (?, ?)", (assignment.number, ctx.author))
+    if command.revision is None:
+        # 0.4.0 stored no time for this mark, and a replay must give the same row as the migration.
+        mark_first_reading(db, assignment.number, ctx.author, timestamp=None)
+    else:
+        mark_read(db, assignment.number, command.revision, ctx)
     return RuleResult(
         (assignment.number,),
         Changes.PROGRESS,
@@ -600,21 +603,63 @@ def get_assignment(db: Database, number: int) -> list[AssignmentRow]:
     return fetch_rows(AssignmentRow, db.execute(_ASSIGNMENTS + "WHERE a.assignment = ?", (number,)))
 
 
+class AssignmentChange(IntEnum):
+    """Why an assignment is unread."""
+
+    NEW = 0
+    DUE_DATE = 1
+    """The due date has changed, and perhaps more."""
+    CONTENT = 2
+
+
 class UnseenAssignmentRow(Row):
-    """An assignment that a student has not opened. ``published`` is Unix time in ms."""
+    """An assignment that a student has not read as it is now.
+
+    Attributes:
+        timestamp: When it was published if it is new, and otherwise when it was last edited, in Unix ms.
+    """
 
     assignment: int
-    published: int
+    timestamp: int
+    change: Annotated[AssignmentChange, Since(2)] = AssignmentChange.NEW
+
+
+def _find_visible_change(before: Assignment, after: Assignment) -> AssignmentChange | None:
+    """Return what an edit changed for students, or None if it changed only what staff see."""
+    if before.due != after.due:
+        return AssignmentChange.DUE_DATE
+    visible = replace(after, scale=before.scale, selected_only=before.selected_only, zone=before.zone)
+    return None if visible == before else AssignmentChange.CONTENT
 
 
 @query(remote=Remote("student", rows=Scope.ASSIGNMENT))
-def list_unseen_assignments(db: Database, student: int) -> list[UnseenAssignmentRow]:
-    """Return the assignments of a student's current courses that they have not opened."""
+def list_unseen_assignments(
+    db: Database, student: int, also_read: Annotated[Numbers, Since(2)] = ()
+) -> list[UnseenAssignmentRow]:
+    """Return the assignments of a student's current courses that they have not read as they are now.
+
+    Args:
+        also_read: The IDs of revisions that they have read, but whose marks are not in the ledger.
+    """
     sql = f"""
-        SELECT a.assignment, a.timestamp AS published
+        SELECT a.assignment, a.timestamp, r.timestamp, s.content, iif(s.content NOT NULL, r.content, NULL)
         FROM school_enrolments e JOIN school_assignments a ON a.course = e.course
-        WHERE e.student = ? AND e.active AND {CURRENT_COURSES.sql("e.course")} AND NOT EXISTS (
-            SELECT 1 FROM school_assignments_seen s
-            WHERE s.assignment = a.assignment AND s.student = e.student)
+        JOIN school_revisions r ON r.revision = a.revision
+        LEFT JOIN school_read_marks d ON d.item = a.assignment AND d.person = e.student
+        LEFT JOIN school_revisions s ON s.revision = (
+            SELECT o.revision FROM school_revisions o
+            WHERE o.item = a.assignment
+                AND (+o.revision = d.revision OR +o.revision IN {id_list_sql(also_read)})
+            ORDER BY +o.position DESC LIMIT 1)
+        WHERE e.student = ? AND e.active AND {CURRENT_COURSES.sql("e.course")}
+            AND NOT {has_read_sql("d", "r")} AND s.content IS NOT r.content
         ORDER BY a.position"""
-    return fetch_rows(UnseenAssignmentRow, db.execute(sql, (student,)))
+    rows = []
+    for assignment_id, published, edited, read, current in db.execute(sql, (student,)):
+        if read is None:
+            rows.append(UnseenAssignmentRow(assignment_id, published))
+            continue
+        change = _find_visible_change(decode(Assignment, read), decode(Assignment, current))
+        if change is not None:
+            rows.append(UnseenAssignmentRow(assignment_id, edited, change))
+    return rows

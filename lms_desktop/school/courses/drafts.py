@@ -238,7 +238,7 @@ _ACTIVITY_QUERIES = {
     "assignment": f"""{_WORK_ACTIVITY}
         UNION ALL SELECT 1 FROM school_overrides WHERE assignment = :id AND addressed = :id
         UNION ALL SELECT 1 FROM school_topic_posts WHERE assignment = :id""",
-    "material": "SELECT 1 FROM school_reads WHERE material = :id",
+    "material": "SELECT 1 FROM school_read_marks WHERE item = :id",
     "announcement": "SELECT 1 WHERE 0",
     "section": "SELECT 1 WHERE 0",
 }
@@ -442,9 +442,9 @@ def _unpublish(db: Database, item_type: str, item: int | None) -> None:
         SELECT {item_type}, course, ? FROM school_{item_type}s WHERE {item_type} = ?"""
     db.execute(sql, ("quiz" if is_quiz else item_type, item))
     db.execute(f"DELETE FROM school_{item_type}s WHERE {item_type} = ?", (item,))
-    for table in ("assignments_seen", "sittings", "withdrawn_items", "quiz_changes"):
+    for table in ("sittings", "withdrawn_items", "quiz_changes"):
         db.execute(f"DELETE FROM school_{table} WHERE assignment = ?", (item,))
-    db.execute("DELETE FROM school_announcements_seen WHERE announcement = ?", (item,))
+    db.execute("DELETE FROM school_read_marks WHERE item = ?", (item,))
 
 
 @rule(

@@ -12,6 +12,7 @@ from lms_desktop.school.courses.drafts import PUBLISHERS, DraftReference, publis
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.read_marks import has_read_sql, mark_read
 from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.revisions import ReaderRow, add_revision, revision_eraser
 from lms_desktop.school.rules import (
@@ -173,13 +174,6 @@ CREATE TABLE IF NOT EXISTS school_materials (
     position INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS school_materials_course ON school_materials (course);
-CREATE TABLE IF NOT EXISTS school_reads (
-    material INTEGER NOT NULL,
-    student INTEGER NOT NULL,
-    revision INTEGER NOT NULL,
-    timestamp INTEGER NOT NULL,
-    PRIMARY KEY (material, student)
-) WITHOUT ROWID;
 """)
 
 
@@ -290,17 +284,7 @@ def _apply_material_archive(db: Database, command: MaterialArchive, ctx: Command
 def _apply_material_read(db: Database, command: MaterialRead, ctx: CommandContext) -> RuleResult:
     course = require_material(db, command.material).course
     require(is_enrolled(db, course, ctx.author), Outcome.NOT_ENROLLED)
-    require_row(
-        db,
-        Outcome.UNKNOWN_REVISION,
-        "SELECT 1 FROM school_revisions WHERE revision = ? AND item = ?",
-        (command.revision, command.material),
-    )
-    db.execute(
-        "INSERT INTO school_reads VALUES (?, ?, ?, ?) "
-        "ON CONFLICT DO UPDATE SET revision = excluded.revision, timestamp = excluded.timestamp",
-        (command.material, ctx.author, command.revision, ctx.timestamp),
-    )
+    mark_read(db, command.material, command.revision, ctx)
     return RuleResult(
         (command.material, command.revision),
         Changes.PROGRESS,
@@ -314,8 +298,8 @@ class MaterialRow(Row):
     """A material as one person sees it.
 
     Attributes:
-        read: The revision that this person read, or None.
-        readers: The number of enrolled students who have read any revision.
+        read: The revision that this person read, or None. It is `revision` if the two have the same content.
+        readers: The number of enrolled students who have read it as it is now.
         sort_order: Its position among the course's materials and section headings.
     """
 
@@ -332,12 +316,14 @@ class MaterialRow(Row):
     sort_order: int
 
 
-_MATERIALS = """
+_HAS_READ = has_read_sql("d", "r")
+_MATERIALS = f"""
 SELECT m.*, t.title AS course_title, r.content, r.timestamp, m.timestamp AS published, p.sort_order,
-    (SELECT d.revision FROM school_reads d WHERE d.material = m.material AND d.student = :person) AS read,
-    (SELECT count(*) FROM school_reads d JOIN school_enrolments e
-        ON e.course = m.course AND e.student = d.student AND e.active
-        WHERE d.material = m.material) AS readers
+    (SELECT iif({_HAS_READ}, m.revision, d.revision) FROM school_read_marks d
+        WHERE d.item = m.material AND d.person = :person) AS read,
+    (SELECT count(*) FROM school_read_marks d JOIN school_enrolments e
+        ON e.course = m.course AND e.student = d.person AND e.active
+        WHERE d.item = m.material AND {_HAS_READ}) AS readers
 FROM school_materials m JOIN school_revisions r ON r.revision = m.revision
 JOIN school_courses c ON c.course = m.course JOIN school_revisions t ON t.revision = c.revision
 JOIN school_plan p ON p.record = m.material
@@ -391,11 +377,11 @@ def list_material_readers(db: Database, material: int) -> list[ReaderRow]:
         ReaderRow,
         db.execute(
             f"""
-            SELECT p.person, p.name, p.username, d.timestamp AS read, d.revision IS m.revision AS current
-            FROM school_materials m
+            SELECT p.person, p.name, p.username, d.timestamp AS read, {_HAS_READ} AS current
+            FROM school_materials m JOIN school_revisions r ON r.revision = m.revision
             JOIN school_enrolments e ON e.course = m.course AND e.active
             JOIN school_people p ON p.person = e.student
-            LEFT JOIN school_reads d ON d.material = m.material AND d.student = e.student
+            LEFT JOIN school_read_marks d ON d.item = m.material AND d.person = e.student
             WHERE m.material = ? ORDER BY {NAME_ORDER_SQL}
             """,
             (material,),

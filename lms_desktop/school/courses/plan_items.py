@@ -8,6 +8,7 @@ from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.courses.work_kinds import WorkKind, kind_from_flags
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.queries import Row, query
+from lms_desktop.school.read_marks import has_read_sql
 from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.schema import Database
 from lms_desktop.wire import decode
@@ -131,10 +132,11 @@ def _is_listed(viewer: Viewer, row: PlanItemRow) -> bool:
 )
 def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]:
     """Return all entries of a course's plan in order."""
-    sql = """
+    sql = f"""
         SELECT p.plan_id, p.record, p.is_section, s.section, a.assignment, a.quiz NOT NULL, r.content,
             r.title, r.due, r.points, r.grading, r.selected_only, r.opens, r.closes, r.submission_type,
-            coalesce(m.archived, a.archived), a.closed, d.revision, d.revision <> m.revision,
+            coalesce(m.archived, a.archived), a.closed, d.item,
+            d.item NOT NULL AND NOT {has_read_sql("d", "r")},
             EXISTS (SELECT 1 FROM school_overrides o WHERE o.assignment = p.record),
             coalesce(r.position, (SELECT f.position FROM school_drafts f WHERE f.draft = p.record), 0)
         FROM school_plan p
@@ -142,7 +144,7 @@ def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]
         LEFT JOIN school_materials m ON m.material = p.record
         LEFT JOIN school_assignments a ON a.assignment = p.record
         LEFT JOIN school_revisions r ON r.revision = coalesce(s.revision, m.revision, a.revision)
-        LEFT JOIN school_reads d ON d.material = p.record AND d.student = ?
+        LEFT JOIN school_read_marks d ON d.item = m.material AND d.person = ?
         WHERE p.course = ? ORDER BY p.sort_order"""
     rows = []
     for plan_id, record, is_section, section, assignment, is_quiz, content, *rest in db.execute(
@@ -200,8 +202,8 @@ def list_completions(db: Database, course: int) -> list[CompletionRow]:
     """
     sql = """
         SELECT record, count(*) FROM (
-            SELECT m.material AS record, d.student FROM school_materials m
-            JOIN school_reads d ON d.material = m.material WHERE m.course = :course
+            SELECT m.material AS record, d.person AS student FROM school_materials m
+            JOIN school_read_marks d ON d.item = m.material WHERE m.course = :course
             UNION ALL SELECT a.assignment, t.student FROM school_assignments a
             JOIN school_submission_status t ON t.assignment = a.assignment
             WHERE a.course = :course AND t.submission NOT NULL)

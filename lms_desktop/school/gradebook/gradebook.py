@@ -242,9 +242,9 @@ def list_submission_times(db: Database, submissions: Numbers) -> list[Submission
 def list_read_counts(db: Database, course: int, students: Numbers) -> list[ReadCountRow]:
     """Return a row for each of the students who has read any of the course's current materials."""
     sql = f"""
-        SELECT d.student, count(*) AS read
-        FROM school_materials m JOIN school_reads d ON d.material = m.material
-        WHERE m.course = ? AND NOT m.archived AND d.student IN {id_list_sql(students)} GROUP BY d.student
+        SELECT d.person AS student, count(*) AS read
+        FROM school_materials m JOIN school_read_marks d ON d.item = m.material
+        WHERE m.course = ? AND NOT m.archived AND d.person IN {id_list_sql(students)} GROUP BY d.person
         """
     return fetch_rows(ReadCountRow, db.execute(sql, (course,)))
 

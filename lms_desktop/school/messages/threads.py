@@ -787,6 +787,12 @@ def list_last_student_posts(db: Database, questions: Numbers) -> list[PostRow]:
     return _select_posts(db, f"o.question IN {id_list_sql(questions)} AND o.position = ({newest})")
 
 
+@query
+def list_posts_in(db: Database, questions: Numbers) -> list[PostRow]:
+    """Return the posts that follow the opening questions of these threads, oldest first."""
+    return _select_posts(db, f"o.question IN {id_list_sql(questions)}")
+
+
 def _select_posts(db: Database, where: str, *arguments: int) -> list[PostRow]:
     sql = f"""
         SELECT o.*, {ITEM_COLUMNS}, ei.course, ei.assignment, p.name

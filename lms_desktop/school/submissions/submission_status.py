@@ -750,7 +750,7 @@ _PROGRESS = """
 SELECT k.course, e.course AS course_id, c.title, p.person AS student, p.name, p.username,
     (SELECT count(*) FROM school_materials m WHERE m.course = e.course AND NOT m.archived) AS materials,
     (SELECT count(*) FROM school_materials m
-        JOIN school_reads d ON d.material = m.material AND d.student = e.student
+        JOIN school_read_marks d ON d.item = m.material AND d.person = e.student
         WHERE m.course = e.course AND NOT m.archived) AS read,
     0 AS assignments, 0 AS submitted, 0 AS graded
 FROM school_enrolments e

@@ -72,7 +72,7 @@ class AnnouncementCard(Card):
         if item.edited is not None:
             byline.append(_("edited {time}").format(time=format_datetime(item.edited, zone, now)))
         title = label(item.content.title, "strong", wrap=True)
-        badges: list[LayoutItem] = [pill(_("New"), "accent")] if item.new else []
+        badges: list[LayoutItem] = [pill(api.describe_unread(item), "accent")] if item.new else []
         badges += [pill(_("Unpublished"), "warning")] if item.withdrawn else []
         badges += [pill(_("Waiting to sync"), "warning")] if is_tentative(item.revision_position) else []
         self._text = ContentLabel(

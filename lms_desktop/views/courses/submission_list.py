@@ -672,7 +672,7 @@ class ReadStatusPage(StudentListPage):
         statuses = await submission_list_api.list_readers(
             self.session, self.route.key, self.route.item or "material"
         )
-        read = sum(status.read is not None for status in statuses)
+        read = sum(status.current for status in statuses)
         summary = _("Read by {read} of {students}").format(read=read, students=len(statuses))
         self.show_students(self.route.title, summary, statuses)
 

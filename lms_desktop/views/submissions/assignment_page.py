@@ -42,10 +42,10 @@ from lms_desktop.client.submissions.student_assignment import (
     find_current_id,
     load_assignment_details,
     load_assignment_preview,
-    mark_assignment_seen,
     mark_grade_seen,
 )
 from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.client.submissions.unread_assignments import mark_assignment_seen
 from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submissions import SubmissionRow
@@ -187,8 +187,7 @@ class AssignmentPage(Page):
         self.set_content(wrap_layout(vbox(content, self.submit_panel.submit_bar, gap=0, stretch=0)))
 
     async def _mark_seen(self, details: AssignmentDetails) -> None:
-        await mark_assignment_seen(self.session, details.deadline.status)
-        if details.deadline.status.selected_only:
+        if await mark_assignment_seen(self.session, details.deadline.status, revision=details.row.revision):
             await self.context.reload_inbox()
 
     @property

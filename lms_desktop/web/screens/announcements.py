@@ -35,19 +35,22 @@ async def show_all(app: App, course: int = 0) -> Element:
 async def show(app: App, announcement: int) -> Element:
     session = await app.session()
     item = await _find(session, announcement)
+    seen = part("announcements.mark_seen", announcement=announcement, revision=item.revision)
     return screen(
         item.content.title,
         item.content.text and card("", render_content(item.content.text, item.course)),
-        item.new and h("div", part("announcements.mark_seen", announcement=announcement), hidden=True),
+        item.new and h("div", seen, hidden=True),
         subtitle=joined(item.author_name, _byline(session, item)),
         back=link("announcements"),
         course=item.course,
     )
 
 
-async def mark_seen(app: App, *, announcement: str) -> None:
+async def mark_seen(app: App, *, announcement: str, revision: str) -> None:
     session = await app.session()
-    await api.mark_seen(session, await _find(session, int(announcement)))
+    item = await _find(session, int(announcement))
+    if item.revision == int(revision):  # Otherwise it was edited after the screen was built.
+        await api.mark_seen(session, item)
 
 
 async def _find(session: Session, announcement: int) -> AnnouncementRow:
@@ -60,7 +63,7 @@ async def _find(session: Session, announcement: int) -> AnnouncementRow:
 def announcement_rows(session: Session, items: Iterable[AnnouncementRow]) -> list[Element]:
     def entry(item: AnnouncementRow) -> Element:
         href = link("announcement", item.announcement)
-        badge = item.new and pill(_("New"), "accent")
+        badge = item.new and pill(api.describe_unread(item), "accent")
         return row(item.content.title, _byline(session, item), href, "comment", badge)
 
     return list(map(entry, items))

@@ -19,6 +19,7 @@ from lms_desktop.client.submissions import student_assignment as api
 from lms_desktop.client.submissions.decryption import decrypt_own_details
 from lms_desktop.client.submissions.receipts import describe_collection, load_arrival_receipt, load_receipt
 from lms_desktop.client.submissions.submit import list_rejected_submissions
+from lms_desktop.client.submissions.unread_assignments import mark_assignment_seen
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school.courses.assignments import SubmissionType
@@ -134,7 +135,7 @@ def _topic_screen(
 def _screen(details: api.AssignmentDetails, shortcut: Content, *content: Content) -> Element:
     status = details.deadline.status
     summary = storable_with_dates(lambda: _summary(details), lambda: _summary(details, is_copy=True))
-    seen = part("assignment.mark_seen", assignment=details.row.assignment)
+    seen = part("assignment.mark_seen", assignment=details.row.assignment, revision=details.row.revision)
     return screen(
         details.row.content.title,
         h("div.overview", summary, shortcut),
@@ -193,10 +194,10 @@ def _summary(details: api.AssignmentDetails, *, is_copy: bool = False) -> Elemen
     return h("p.summary", status, joined(due, format_grading(details.row.content)))
 
 
-async def mark_seen(app: App, *, assignment: str) -> None:
+async def mark_seen(app: App, *, assignment: str, revision: str) -> None:
     session = await app.session()
     details = await api.load_assignment_details(session, assignment=int(assignment))
-    await api.mark_assignment_seen(session, details.deadline.status)
+    await mark_assignment_seen(session, details.deadline.status, revision=int(revision))
     await api.mark_grade_seen(session, assignment=int(assignment))
 
 

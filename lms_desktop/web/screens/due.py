@@ -5,7 +5,7 @@ import asyncio
 from lms_desktop.client.audit.rejected_text import has_text, load_rejected_texts
 from lms_desktop.client.audit.rejections import RejectionNotice, clear_notice, load_author_notices
 from lms_desktop.client.courses.announcements import list_recent_announcements
-from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.courses.overrides import Overrides, load_overrides
 from lms_desktop.client.formatting import (
     format_day,
     format_due,
@@ -19,8 +19,10 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.statuses import load_to_do
 from lms_desktop.client.submissions.status_labels import to_do_badge
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
+from lms_desktop.client.submissions.unread_assignments import load_unread_assignments
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.courses import list_courses
+from lms_desktop.school.courses.materials import list_unread_materials
 from lms_desktop.school.courses.plan_items import ItemKind, list_plan_items
 from lms_desktop.school.deadlines import NO_DUE_DATE, DeadlineSource, has_passed, to_local
 from lms_desktop.school.discussions.listing import list_unread_topic_replies
@@ -28,6 +30,7 @@ from lms_desktop.school.messages.threads import list_unread_replies
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
     list_graded_assignments,
+    list_student_statuses,
 )
 from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.school.years import CURRENT_COURSES
@@ -68,16 +71,17 @@ async def show(app: App) -> Element:
     student = session.person.number
     now = now_ms()
     zone = session.zone
-    notices, accommodations, received, courses, recent, replies = await asyncio.gather(
+    notices, overrides, received, courses, recent, replies = await asyncio.gather(
         load_author_notices(session),
-        load_accommodations(session, CURRENT_COURSES),
+        load_overrides(session, CURRENT_COURSES),
         list_received(session),
         session.query(list_courses, student, scope=CURRENT_COURSES),
         list_recent_announcements(session),
         session.query(list_unread_replies, student),
     )
-    cards, outstanding, with_grades, topic_replies, quizzes, returned = await asyncio.gather(
-        list_new_cards(session),
+    accommodations = overrides.accommodations
+    (cards, changed), outstanding, with_grades, topic_replies, quizzes, returned = await asyncio.gather(
+        asyncio.gather(list_new_cards(session), _list_changed(session, overrides)),
         load_to_do(session, now, accommodations),
         session.query(list_graded_assignments, student, accommodations, scope=CURRENT_COURSES),
         session.query(list_unread_topic_replies, student),
@@ -125,6 +129,7 @@ async def show(app: App) -> Element:
         *unread_rows(topic_replies)[:MAX_NEW_MESSAGES],
         *list(returned.values())[:MAX_NEW_GRADES],
         *graded[:MAX_NEW_GRADES],
+        *changed,
         *unread,
     ]
     count = ngettext("{n} new item", "{n} new items", len(news)).format(n=len(news))
@@ -198,6 +203,26 @@ async def _list_returned(session: Session) -> dict[int, Element]:
     for script in scripts:
         href = link("grade", script.assignment)
         entries[script.assignment] = row(describe_return(script), script.course_title, href, "grades")
+    return entries
+
+
+async def _list_changed(session: Session, overrides: Overrides) -> list[Element]:
+    """Return an entry for each assignment and material that has changed since the student opened it."""
+    student = session.person.number
+    statuses, materials = await asyncio.gather(
+        session.query(list_student_statuses, student, overrides.accommodations, scope=CURRENT_COURSES),
+        session.query(list_unread_materials, student),
+    )
+    entries = []
+    for unread in await load_unread_assignments(session, statuses, overrides):
+        if not unread.is_new:
+            status = unread.status
+            href = link("assignment", status.assignment)
+            entries.append(row(unread.heading, status.course_title, href, status.kind.wording.icon))
+    for material in materials:
+        if material.read is not None:
+            title = _("Updated material: “{title}”").format(title=material.content.title)
+            entries.append(row(title, material.course_title, link("material", material.material), "file"))
     return entries
 
 

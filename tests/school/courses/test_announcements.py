@@ -121,7 +121,7 @@ def test_school_audience_excludes_author_and_inactive_accounts(classroom: Classr
     assert sum(reader.read is not None for reader in readers) == 1
 
 
-def test_edit_keeps_read_status_and_stale_edit_conflicts(classroom: Classroom) -> None:
+def test_edit_keeps_the_author_and_stale_edit_conflicts(classroom: Classroom) -> None:
     world = classroom.world
     number = publish(classroom)
     world.accept(classroom.ann, AnnouncementSeen(number))
@@ -136,7 +136,7 @@ def test_edit_keeps_read_status_and_stale_edit_conflicts(classroom: Classroom) -
     )
     row = row_for(classroom, number, classroom.ann)
     assert (row.content.title, row.edited, row.author_name) == ("No class today", world.now, "Tess Teacher")
-    assert (row.new, row.timestamp < world.now) == (False, True)
+    assert (row.new, row.timestamp < world.now) == (True, True)
     world.accept(classroom.instructor, AnnouncementEdit(number, number, Announcement("Stale", "")))
     assert row_for(classroom, number, classroom.ann).content.title == "No class today"
     unknown = AnnouncementEdit(number, 12_345, Announcement("X", ""))

@@ -345,6 +345,7 @@ class Story:
             staff, announcement=news, replaces=news, content=Announcement("Trip", "Friday")
         )
         await self.mia.send(AnnouncementSeen(news), label="Seen")
+        await self.yusuf.send(AnnouncementSeen(news, news), label="Seen")
         await announcements.withdraw(staff, announcement=news)
 
     async def _pair_devices(self) -> None:
@@ -363,6 +364,7 @@ class Story:
             staff, await course.get_assignment(staff, essay), "Essay", now - 3 * DAY // 2
         )
         await mia.send(AssignmentSeen(essay), label="Seen")
+        await self.yusuf.send(AssignmentSeen(essay, essay), label="Seen")
         await extensions.grant_extension(
             staff, assignment=essay, students=[self.yusuf.person.number], due_ms=now + DAY, reason="Ill"
         )

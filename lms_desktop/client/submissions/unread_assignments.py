@@ -1,0 +1,243 @@
+"""Tell a student which assignments are new or have changed, and record what she has opened.
+
+Her read marks normally go into the ledger (`school.read_marks`), so they follow her between computers. Two
+kinds stay on this computer, because a mark in the ledger would tell every node what is encrypted: that of
+work for selected students, and that of her own extension or exemption.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.courses.overrides import (
+    DecryptedOverride,
+    Overrides,
+    load_overrides,
+    resolve_effective,
+)
+from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.assignments import (
+    AssignmentChange,
+    AssignmentSeen,
+    UnseenAssignmentRow,
+    list_unseen_assignments,
+)
+from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.schema import Numbers
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
+from lms_desktop.school.years import CourseScope
+from lms_desktop.wire import Record
+
+OVERRIDE_NOTICE_TTL_MS: Final = 14 * DAY
+"""Each computer announces an extension until she opens it there, so the announcement must end by itself."""
+
+_READ_REVISIONS: Final = "seen-assignments"
+_READ_OVERRIDES: Final = "seen-overrides"
+_MAX_LOCAL_MARKS: Final = 400
+
+
+@dataclass(frozen=True, slots=True)
+class UnreadAssignment:
+    """An assignment that a student has not opened, or that has changed for her since.
+
+    Attributes:
+        heading: Says what changed, and names the assignment.
+        timestamp_ms: When it was published or changed, as Unix time.
+    """
+
+    status: SubmissionStatusRow
+    heading: str
+    timestamp_ms: int
+    is_new: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class _Terms:
+    """The parts of an override that change what a student must do."""
+
+    until: int | None = None
+    exempt: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class _TermsChange:
+    """The last change to a student's terms for one assignment."""
+
+    override: int
+    timestamp_ms: int
+    before: _Terms
+    after: _Terms
+
+
+class _LocalMarks(Record):
+    """The IDs of revisions or overrides that the user has read on this computer, newest first."""
+
+    ids: Numbers = ()
+
+    @property
+    def is_only_copy(self) -> bool:
+        """False, because this autosave holds none of the user's work."""
+        return False
+
+
+async def load_unread_assignments(
+    session: Session, statuses: Sequence[SubmissionStatusRow], overrides: Overrides
+) -> list[UnreadAssignment]:
+    """Return those of the student's assignments that are unread, each once.
+
+    Args:
+        overrides: Her overrides in the courses of `statuses`.
+    """
+    statuses = [status for status in statuses if status.is_assigned and not status.is_inactive]
+    unseen = await _load_unseen(session, statuses)
+    terms_changes = await _load_unread_terms(session, overrides)
+    unread = (
+        _describe(status, unseen.get(status.assignment), terms_changes.get(status.assignment))
+        for status in statuses
+    )
+    return [each for each in unread if each is not None]
+
+
+async def mark_assignment_seen(
+    session: Session, status: SubmissionStatusRow, *, revision: int | None = None
+) -> bool:
+    """Record that the student has opened an assignment, which clears her notification.
+
+    Without a quorum no command is sent and the notification stays, so that the outbox is kept for real work.
+
+    Args:
+        status: Her status, as the page shows it.
+        revision: The revision that the page shows. By default it is the current one.
+
+    Returns:
+        Whether a mark was stored on this computer. No change to the ledger follows such a mark.
+    """
+    if status.is_inactive:
+        return False
+    has_local_mark = await _mark_terms_read(session, status)
+    unseen = (await _load_unseen(session, [status])).get(status.assignment)
+    if unseen is None or (unseen.change is AssignmentChange.NEW and not _is_announced(status)):
+        return has_local_mark
+    revision = revision or (await get_assignment(session, status.assignment)).revision
+    if status.selected_only:
+        await _add_local_marks(session, _READ_REVISIONS, revision, status.assignment)
+        return True
+    if (await session.status()).quorum:
+        command = AssignmentSeen(status.assignment, revision)
+        if not session.supports(command):
+            command = AssignmentSeen(status.assignment)
+        await session.send(command, label=_("Viewed “{title}”").format(title=status.title), wait_s=0)
+    return has_local_mark
+
+
+def _is_announced(status: SubmissionStatusRow) -> bool:
+    work = status.status_at(now_ms())
+    return work.is_to_do or not (work.is_done or status.exempt)
+
+
+def _describe(
+    status: SubmissionStatusRow, unseen: UnseenAssignmentRow | None, terms: _TermsChange | None
+) -> UnreadAssignment | None:
+    """Name the one change that matters most: new work, then her own terms, then an edit."""
+    if unseen and unseen.change is AssignmentChange.NEW and _is_announced(status):
+        heading = _(status.kind.wording.announcement)
+        return UnreadAssignment(status, heading.format(title=status.title), unseen.timestamp, is_new=True)
+    if terms:
+        return UnreadAssignment(status, _terms_heading(terms).format(title=status.title), terms.timestamp_ms)
+    if unseen is None or unseen.change is AssignmentChange.NEW or status.exempt:
+        return None
+    if unseen.change is AssignmentChange.DUE_DATE:
+        heading = _("Due date changed: “{title}”")
+    else:
+        heading = _("Updated: “{title}”")
+    return UnreadAssignment(status, heading.format(title=status.title), unseen.timestamp)
+
+
+def _terms_heading(change: _TermsChange) -> str:
+    if change.after.exempt:
+        return _("You are exempt from “{title}”")
+    if change.before.exempt:
+        return _("You are no longer exempt from “{title}”")
+    if change.after.until is None:
+        return _("Extension removed: “{title}”")
+    if change.before.until is None:
+        return _("Extension: “{title}”")
+    return _("Extension changed: “{title}”")
+
+
+async def _load_unseen(
+    session: Session, statuses: Sequence[SubmissionStatusRow]
+) -> dict[int, UnseenAssignmentRow]:
+    """Return by ID the assignments that she has not read as they are now, here or on another computer."""
+    local: tuple[int, ...] = ()
+    if any(status.selected_only for status in statuses):
+        local = await _load_local_marks(session, _READ_REVISIONS)
+    student_id = session.person.number
+    if session.rules_version >= 2:
+        return {
+            row.assignment: row for row in await session.query(list_unseen_assignments, student_id, local)
+        }
+    rows = await session.query(list_unseen_assignments, student_id)
+    return {row.assignment: row for row in rows if row.assignment not in local}
+
+
+async def _load_unread_terms(session: Session, overrides: Overrides) -> dict[int, _TermsChange]:
+    """Return by assignment ID the recent changes to her terms that she has not read on this computer.
+
+    A change counts even if it restores what she last read here, because she may have read the terms in
+    between on another computer.
+    """
+    histories: dict[int, list[DecryptedOverride]] = {}
+    for override in overrides.history:
+        histories.setdefault(override.row.assignment, []).append(override)
+    if not histories:
+        return {}
+    since = now_ms() - OVERRIDE_NOTICE_TTL_MS
+    read = await _load_local_marks(session, _READ_OVERRIDES)
+    unread = {}
+    for assignment_id, history in histories.items():
+        change = _find_last_change(history)
+        if change and change.timestamp_ms >= since and change.override not in read:
+            unread[assignment_id] = change
+    return unread
+
+
+def _find_last_change(history: Sequence[DecryptedOverride]) -> _TermsChange | None:
+    """Return the last override that changed her terms, given those of one assignment in log order.
+
+    Others only change a reason, request a resubmission, select her or are issued again for a new key.
+    """
+    terms = _Terms()
+    change = None
+    for count, override in enumerate(history, start=1):
+        if resolve_effective(history[:count]).get(override.target) is not override:
+            continue
+        content = override.content
+        after = _Terms(content.until, content.exempt and not content.unselected)
+        if after != terms:
+            change = _TermsChange(override.row.override, override.row.timestamp, terms, after)
+        terms = after
+    return change
+
+
+async def _mark_terms_read(session: Session, status: SubmissionStatusRow) -> bool:
+    """Mark the last change to her terms as read if `status` shows it, and return whether there was one."""
+    overrides = await load_overrides(session, CourseScope(course_of=status.assignment))
+    change = (await _load_unread_terms(session, overrides)).get(status.assignment)
+    if change is None or change.after != _Terms(status.extended, status.exempt):
+        return False
+    await _add_local_marks(session, _READ_OVERRIDES, change.override)
+    return True
+
+
+async def _load_local_marks(session: Session, name: str) -> tuple[int, ...]:
+    await session.wait_for_keys()
+    return (await session.local_autosaves.load(name, _LocalMarks) or _LocalMarks()).ids
+
+
+async def _add_local_marks(session: Session, name: str, *ids: int) -> None:
+    distinct = tuple(dict.fromkeys((*ids, *await _load_local_marks(session, name))))
+    await session.local_autosaves.save(name, _LocalMarks(distinct[:_MAX_LOCAL_MARKS]))
