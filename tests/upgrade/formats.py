@@ -46,8 +46,12 @@ _FORMAT_MODULES = re.compile(
 _FORMAT_NAMES = re.compile(r"^(\w*TOPIC|\w*MAGIC|MIGRATIONS)\b", re.MULTILINE)
 _TUNABLE = re.compile(
     r"PROTOCOLS|BATCH_\w+|\w*(VERSION|_S|_ROWS|_PER_QUERY|_PASSPHRASE_WORDS|_COLUMNS|_FIELDS|_ORIGIN)"
+    r"|_KINDS|_RECORD_TYPES"
 )
-"""Constants of those modules that may change: negotiated versions, timeouts, page sizes and column lists."""
+"""Constants of those modules that may change.
+
+They are negotiated versions, timeouts, page sizes, column lists and the lists of tentative commands.
+"""
 IN_MEMORY_ROWS = ("client.GradingRow", "client.StudentGradeEntry", "client.ThreadSummary")
 """They extend a query's row inside the app and are never encoded. A field added to that row moves theirs."""
 
