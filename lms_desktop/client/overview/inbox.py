@@ -351,7 +351,7 @@ async def _assignment_items(session: Session, overview: StudentOverview) -> list
     outstanding_ids = {row.assignment for row in outstanding}
     new: list[InboxItem] = []
     changed: list[InboxItem] = []
-    for unread in await load_unread_assignments(session, overview.statuses, overview.overrides):
+    for unread in (await load_unread_assignments(session, overview.overrides)).among(overview.statuses):
         if unread.status.assignment in returned_ids:
             continue
         if not unread.is_new:

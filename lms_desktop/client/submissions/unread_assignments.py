@@ -5,7 +5,7 @@ kinds stay on this computer, because a mark in the ledger would tell every node 
 work for selected students, and that of her own extension or exemption.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -83,22 +83,26 @@ class _LocalMarks(Record):
         return False
 
 
-async def load_unread_assignments(
-    session: Session, statuses: Sequence[SubmissionStatusRow], overrides: Overrides
-) -> list[UnreadAssignment]:
-    """Return those of the student's assignments that are unread, each once.
+@dataclass(frozen=True, slots=True)
+class UnreadAssignments:
+    """What a student has not read, by assignment ID. It needs no statuses, so it can load beside them."""
 
-    Args:
-        overrides: Her overrides in the courses of `statuses`.
-    """
-    statuses = [status for status in statuses if status.is_assigned and not status.is_inactive]
-    unseen = await _load_unseen(session, statuses)
-    terms_changes = await _load_unread_terms(session, overrides)
-    unread = (
-        _describe(status, unseen.get(status.assignment), terms_changes.get(status.assignment))
-        for status in statuses
-    )
-    return [each for each in unread if each is not None]
+    _unseen: Mapping[int, UnseenAssignmentRow]
+    _terms: Mapping[int, _TermsChange]
+
+    def among(self, statuses: Iterable[SubmissionStatusRow]) -> list[UnreadAssignment]:
+        """Return those of her assignments that are unread, each once."""
+        unread = (
+            _describe(status, self._unseen.get(status.assignment), self._terms.get(status.assignment))
+            for status in statuses
+            if status.is_assigned and not status.is_inactive
+        )
+        return [each for each in unread if each is not None]
+
+
+async def load_unread_assignments(session: Session, overrides: Overrides) -> UnreadAssignments:
+    """Load what the student has not read in her current courses, given her `overrides` in them."""
+    return UnreadAssignments(await _load_unseen(session), await _load_unread_terms(session, overrides))
 
 
 async def mark_assignment_seen(
@@ -118,7 +122,7 @@ async def mark_assignment_seen(
     if status.is_inactive:
         return False
     has_local_mark = await _mark_terms_read(session, status)
-    unseen = (await _load_unseen(session, [status])).get(status.assignment)
+    unseen = (await _load_unseen(session)).get(status.assignment)
     if unseen is None or (unseen.change is AssignmentChange.NEW and not _is_announced(status)):
         return has_local_mark
     revision = revision or (await get_assignment(session, status.assignment)).revision
@@ -168,13 +172,9 @@ def _terms_heading(change: _TermsChange) -> str:
     return _("Extension changed: “{title}”")
 
 
-async def _load_unseen(
-    session: Session, statuses: Sequence[SubmissionStatusRow]
-) -> dict[int, UnseenAssignmentRow]:
+async def _load_unseen(session: Session) -> dict[int, UnseenAssignmentRow]:
     """Return by ID the assignments that she has not read as they are now, here or on another computer."""
-    local: tuple[int, ...] = ()
-    if any(status.selected_only for status in statuses):
-        local = await _load_local_marks(session, _READ_REVISIONS)
+    local = await _load_local_marks(session, _READ_REVISIONS)
     student_id = session.person.number
     if session.rules_version >= 2:
         return {

@@ -209,12 +209,13 @@ async def _list_returned(session: Session) -> dict[int, Element]:
 async def _list_changed(session: Session, overrides: Overrides) -> list[Element]:
     """Return an entry for each assignment and material that has changed since the student opened it."""
     student = session.person.number
-    statuses, materials = await asyncio.gather(
+    assignments, statuses, materials = await asyncio.gather(
+        load_unread_assignments(session, overrides),
         session.query(list_student_statuses, student, overrides.accommodations, scope=CURRENT_COURSES),
         session.query(list_unread_materials, student),
     )
     entries = []
-    for unread in await load_unread_assignments(session, statuses, overrides):
+    for unread in assignments.among(statuses):
         if not unread.is_new:
             status = unread.status
             href = link("assignment", status.assignment)
