@@ -40,6 +40,7 @@ class FakeSession:
             decrypt_all_as_staff=self._decrypt, decrypt_overrides=self._decrypt_overrides
         )
         self.link = SimpleNamespace(present_permits=self._present_permits)
+        self.local_autosaves = SimpleNamespace(load=self._load_autosave)
         self._world = world
 
     async def query(self, query: Any, *arguments: Any, **options: Any) -> list[Any]:
@@ -59,6 +60,9 @@ class FakeSession:
         rows = list_overrides(self._world.db, tuple(numbers))
         decrypted = [(row, decode(OverrideContent, row.ciphertext)) for row in rows]
         return [pair for pair in decrypted if not as_student or pair[1].student == self.person.number]
+
+    async def _load_autosave(self, _name: str, _kind: type) -> None:
+        pass
 
     async def _present_permits(self, _permits: object) -> None:
         pass
