@@ -23,17 +23,10 @@ _STOP_SEQUENCES: Final = (f"\n{QUESTION_LABEL}", f"\n{CONTEXT_LABEL}")
 REASONING_BLOCK: Final = re.compile(
     r"(?:<think(?:ing)?>|\[THINK\]).*?(?:</think(?:ing)?>|\[/THINK\]|\Z)|</think>|\[/THINK\]", re.DOTALL
 )
-_BRACKETED_NUMBERS: Final = r"\[[1-9]\d{0,2}(?:\s*[,;–-]\s*\d{1,3})*\]"
 _BLOCK: Final = re.compile(
     r"```[\s\S]*?(?:```|\Z)|^\$\$[\s\S]*?(?:\$\$|\Z)|^\\\[[\s\S]*?(?:\\\]|\Z)|^\|.*(?:\n\|.*)*", re.MULTILINE
 )
 """A code block, display formula or table, which may be unfinished."""
-_CITATION: Final = re.compile(
-    rf"(?P<code>{_BLOCK.pattern}|`[^`\n]*`?|= *\[)"
-    rf"|^{_BRACKETED_NUMBERS} |(?P<word>\w*)[ \t]*{_BRACKETED_NUMBERS}",
-    re.MULTILINE,
-)
-_SUBSCRIPT: Final = re.compile(r"(\w+)\[(?:0|[^\W\d])")  # given `a[0]` or `a[i]`, `a[3]` is not a citation
 _SENTENCE_END: Final = re.compile(r"[.!?…؟۔।॥。！？][\"'”’»)\]]{0,4}\Z")
 _SENTENCE_BREAK: Final = re.compile(r"(?<=[.!?…؟۔।॥。！？\n])\s+")
 _BARE_CLAUSE: Final = re.compile(r"[^\W_][^.:!?…؟۔।॥。！？\n]*")
@@ -45,9 +38,9 @@ _REPETITION: Final = re.compile(r"(.{8,80}?)\W*\1\W*\1")
 class AnswerFilter:
     """Buffers generated tokens and emits whole sentences.
 
-    A line counts as a sentence unless it ends in a colon. Sentences have no citations: the model hallucinates
-    its own, and the grounding check accepts too many invented statements to vouch for one. Sentences that
-    fail the check are flagged as unsupported, with two exceptions:
+    A line counts as a sentence unless it ends in a colon. Sentences get no citations, because the grounding
+    check accepts too many invented statements to vouch for one. Sentences that fail the check are flagged as
+    unsupported, with two exceptions:
 
     - A possible solution to an assignment, or a verdict on the student's work, is never emitted.
     - A sentence that is unrelated to the sources is held back until the model returns to the topic. After
@@ -84,7 +77,6 @@ class AnswerFilter:
         self._question = question
         self._passages = " ".join(source.quote for source in self.sources)
         self._grounding = grounding
-        self._subscripted_names = set(_SUBSCRIPT.findall(f"{question} {self._passages}"))
         self._output = ""
         self._consumed = 0  # characters of decoded output already split into sentences
         self._seen_lines: set[str] = set()
@@ -172,12 +164,6 @@ class AnswerFilter:
     def _new_sentences(self, *, is_final: bool) -> Iterator[str]:
         """Yield the sentences completed since the last call, each with its leading whitespace."""
         text = REASONING_BLOCK.sub("", self._output).rstrip()
-        text = _CITATION.sub(
-            lambda match: (
-                match[0] if match["code"] or match["word"] in self._subscripted_names else match["word"] or ""
-            ),
-            text,
-        )
         stops = [position for stop in _STOP_SEQUENCES if (position := text.find(stop)) >= 0]
         if stops:
             text = text[: min(stops)]

@@ -1,4 +1,4 @@
-"""The answer filter emits complete, non-repeating sentences with valid citations."""
+"""The answer filter emits complete, non-repeating sentences that are checked against the sources."""
 
 import re
 from collections.abc import Sequence
@@ -44,16 +44,17 @@ def test_supported_sentences_get_neither_a_flag_nor_a_citation(encoder: Encoder)
     assert (result.text, result.unsupported) == (f"{FOOD} {WARM}", [])
 
 
-@pytest.mark.parametrize("text", ["{} [4] {} [53]", "{}[4] {} [1, 7]", "[4] {} [5] {}"])
-def test_model_citations_are_removed(encoder: Encoder, text: str) -> None:
-    assert run_filter(encoder, text.format(FOOD, WARM)).text == f"{FOOD} {WARM}"
-
-
-def test_list_subscript_is_not_treated_as_citation(encoder: Encoder) -> None:
-    quote = QuotedPassage(1, 1, "The first element of the list a is a[0], the last one of four is a[3].", 900)
-    text = "The first element is a[0], the last one is a[3]."
-    result = run_filter(encoder, f"{text[:-1]} [3].", question="Which element is the last?", sources=[quote])
-    assert result.text == text
+@pytest.mark.parametrize(
+    "text",
+    [
+        "In [2, 5, 9, 14, 20] you look for 14.",
+        "[4] is a list with one element.",
+        "The first element of the list is a[0], and the last one is b[3].",
+    ],
+)
+def test_numbers_in_brackets_are_kept(encoder: Encoder, text: str) -> None:
+    quote = QuotedPassage(1, 1, "Binary search looks for an element in a sorted list of numbers.", 900)
+    assert run_filter(encoder, text, question="What is in the list?", sources=[quote]).text == text
 
 
 def test_unterminated_sentence_is_emitted_only_at_end_of_sequence(encoder: Encoder) -> None:
