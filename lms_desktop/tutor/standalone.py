@@ -42,6 +42,7 @@ from lms_desktop.trust.tutor_messages import (
     has_supported_text,
     truncate_history,
 )
+from lms_desktop.tutor.llm.loader import is_torch_worthwhile
 from lms_desktop.tutor.relevance.safety import SafetyClassifier
 from lms_desktop.tutor.retrieval.encoder import load_encoder
 from lms_desktop.tutor.retrieval.index import UNSUPPORTED_NOTE
@@ -220,8 +221,9 @@ class Trial:
         self._course = course
         self._scratch = scratch
         self._reports: queue.SimpleQueue[WorkerReport] = queue.SimpleQueue()
-        encoder = load_encoder(prefer_addon=True)
-        reranker, warning = load_optional_reranker(prefer_addon=True)
+        prefer_addon = is_torch_worthwhile(model)
+        encoder = load_encoder(prefer_addon)
+        reranker, warning = load_optional_reranker(prefer_addon)
         self._safety = SafetyClassifier(encoder)
         self._generation = generation = None if model is None else GenerationThread(model, self._reports.put)
         self._indexer = IndexerThread(scratch, encoder, self._reports.put, reranker=reranker)

@@ -28,6 +28,7 @@ MODULES = {
     "citations": "tutor.citations",
     "cluster": "cluster.cluster",
     "computers_off": "cluster.computers_off",
+    "conversations": "tutor.conversations",
     "demo": "startup.demo",
     "exam": "classroom.exam",
     "failover": "cluster.failover",
@@ -46,11 +47,13 @@ MODULES = {
     "safety": "tutor.safety",
     "safety_languages": "tutor.safety_languages",
     "school_year": "school_year",
+    "shared_prompts": "tutor.shared_prompts",
     "spelling": "startup.spelling",
     "stalls": "cluster.stalls",
     "terms": "classroom.terms",
     "typed_tests": "classroom.typed_tests",
     "upgrade": "cluster.upgrade",
+    "worker_memory": "tutor.worker_memory",
 }
 """The module of each benchmark, relative to this package."""
 

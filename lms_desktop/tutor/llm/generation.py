@@ -39,7 +39,7 @@ from lms_desktop.tutor.llm.backend import (
     PromptTooLongError,
 )
 from lms_desktop.tutor.llm.grounding import GroundingChecker
-from lms_desktop.tutor.llm.prompts import AnswerPlan, build_prompts, candidate_prompts
+from lms_desktop.tutor.llm.prompts import AnswerPlan, build_prompts, cache_salt, candidate_prompts
 from lms_desktop.tutor.llm.scheduler import FairQueue, QueueEntry
 
 STALL_TIMEOUT_S: Final = 300.0
@@ -133,6 +133,7 @@ class AnswerGenerator:
         self._clock = clock
         self._queue = FairQueue(backend.slots, report, clock)
         self._tasks: dict[bytes, asyncio.Task[str]] = {}
+        self._pseudonyms: dict[int, int] = {}  # by person ID, which a model server need not learn
         self._fault: BaseException | None = None
         self._problem: Text = ""
         self._tokens = 0
@@ -174,7 +175,8 @@ class AnswerGenerator:
         if entry is None:
             self._report(QuestionUpdate(request.id, WorkerBusy()))
             return
-        prompts = build_prompts(request, plan, grounding.sources)
+        pseudonym = self._pseudonyms.setdefault(request.student, len(self._pseudonyms) + 1)
+        prompts = build_prompts(request, plan, grounding.sources, cache_salt(pseudonym))
         answer_filter = self._create_filter(request, grounding, plan)
         task = self._tasks[request.id] = asyncio.create_task(
             self._answer(entry, prompts, answer_filter, deadline)

@@ -47,13 +47,13 @@ class _TokenCount(msgspec.Struct):
 class LlamaBackend(Backend):
     """Starts llama.cpp and blocks until it has loaded the model.
 
-    It uses one thread per physical core, or `OMP_NUM_THREADS`.
+    It uses one thread per physical core, or `OMP_NUM_THREADS`, and up to `cache_bytes` for earlier prompts.
 
     Raises:
         BackendError: llama.cpp could not load the file.
     """
 
-    def __init__(self, name: str, file: Path, context_length: int) -> None:
+    def __init__(self, name: str, file: Path, context_length: int, cache_bytes: int = 0) -> None:
         threads = int(os.environ.get("OMP_NUM_THREADS") or psutil.cpu_count(logical=False) or 1)
         self.device = CPU_DEVICE
         self.name = name
@@ -63,8 +63,9 @@ class LlamaBackend(Backend):
         api_key = secrets.token_urlsafe()
         # Spin-waiting threads would starve each other and the node on a busy computer.
         wait_policy = os.environ.get("OMP_WAIT_POLICY", "PASSIVE")
+        arguments = (file, context_length, self.slots, threads, cache_bytes >> 20)
         self._process = start_subprocess(
-            subprocess_command("tutor", "llama", *map(str, (file, context_length, self.slots, threads))),
+            subprocess_command("tutor", "llama", *map(str, arguments)),
             stdin=PIPE,
             stdout=PIPE,
             stderr=STDOUT,

@@ -9,10 +9,20 @@ from typing import Final
 
 API_KEY_VARIABLE: Final = "LLAMA_API_KEY"
 BATCH_TOKENS: Final = 256  # per step, so that a new prompt does not stall running answers for long
+SLOT_SIMILARITY: Final = 0.9
+"""The share of a prompt that a slot must already hold to be chosen without consulting the prompt cache.
+
+At llama.cpp's default of 0.1, the common instructions make every slot similar enough. Its passage is then
+overwritten without being saved, and the cache is never used.
+"""
 
 
-def main(model: str, context_length: int, slots: int, threads: int) -> int:
-    """Serve a GGUF file on a free loopback port, with `context_length` tokens for each slot."""
+def main(model: str, context_length: int, slots: int, threads: int, cache_mib: int) -> int:
+    """Serve a GGUF file on a free loopback port, with `context_length` tokens for each slot.
+
+    Prompts that leave a slot are kept in up to `cache_mib` of memory, so that a class shares the work of
+    reading a passage.
+    """
     import xllamacpp
 
     params = xllamacpp.CommonParams()
@@ -26,7 +36,9 @@ def main(model: str, context_length: int, slots: int, threads: int) -> int:
     params.n_ctx = slots * context_length
     params.n_batch = params.n_ubatch = BATCH_TOKENS
     params.cpuparams.n_threads = params.cpuparams_batch.n_threads = threads
-    params.cache_ram_mib = 0  # by default, old prompts take up to 8 GB
+    params.cache_ram_mib = cache_mib
+    if cache_mib:
+        params.slot_prompt_similarity = SLOT_SIMILARITY
     # A mapped file stays resident beside the repacked weights, and Windows could not replace it.
     params.load_mode = xllamacpp.llama_load_mode.LLAMA_LOAD_MODE_NONE
     try:

@@ -9,11 +9,13 @@ import psutil
 
 from lms_desktop.errors import translatable
 from lms_desktop.i18n import N_
+from lms_desktop.system.gpu import gpu_memory
 from lms_desktop.tutor.llm import model_store
 from lms_desktop.tutor.llm.backend import MAX_CONTEXT_TOKENS, Backend
 from lms_desktop.tutor.llm.model_store import ModelError
 from lms_desktop.tutor.llm.transformers_backend import load_on_best_device
 
+MAX_PROMPT_CACHE_BYTES: Final = 4 << 30
 NO_ADDON: Final = N_(
     "the tutor add-on is not installed. Install the lms-desktop-tutor system package, or run this in the "
     'source folder: pip install ".[tutor]"'
@@ -44,11 +46,35 @@ def has_gpu_engine() -> bool:
     return all(importlib.util.find_spec(name) is not None for name in ("torch", "transformers"))
 
 
+def is_torch_worthwhile(model: Path | None) -> bool:
+    """Return whether the search models should run on PyTorch, which takes about 2 GB more than ONNX Runtime.
+
+    That pays only on a GPU, or if the language model loads PyTorch anyway.
+
+    Args:
+        model: The result of `model_store.active_model_path`.
+    """
+    runs_on_transformers = model is not None and any(model.glob("*.safetensors"))
+    return runs_on_transformers or gpu_memory() > 0
+
+
 def missing_requirement(info: model_store.ModelInfo) -> str:
     """Return an untranslated message saying why this machine cannot run the model, or "" if it can."""
     if info.is_gguf:
         return NO_AVX2 if not is_cpu_supported() else "" if has_cpu_engine() else NO_ADDON
     return "" if has_gpu_engine() else NO_GPU_ADDON
+
+
+def prompt_cache_bytes(total_bytes: int, spare_bytes: int) -> int:
+    """Return how much memory llama.cpp may use for prompts that are in none of its slots.
+
+    A computer with 8 GB gets 512 MB, which holds about ten of SmolLM3's prompts.
+
+    Args:
+        total_bytes: The computer's memory.
+        spare_bytes: What will be free once the model has loaded.
+    """
+    return max(0, min(total_bytes // 16, spare_bytes // 2, MAX_PROMPT_CACHE_BYTES))
 
 
 def load_model(folder: Path, memory_limit: int = 0) -> Backend:
@@ -76,7 +102,9 @@ def load_model(folder: Path, memory_limit: int = 0) -> Backend:
     context_length = min(info.context_length, MAX_CONTEXT_TOKENS)
     try:
         if info.is_gguf:
-            return llama_backend.LlamaBackend(info.name, folder / model_store.GGUF_FILE, context_length)
+            cache_bytes = prompt_cache_bytes(psutil.virtual_memory().total, free - info.memory_bytes)
+            file = folder / model_store.GGUF_FILE
+            return llama_backend.LlamaBackend(info.name, file, context_length, cache_bytes)
         return load_on_best_device(folder, info, context_length, free)
     except ModelError:
         raise

@@ -2,6 +2,11 @@
 
 Reading the prompt takes most of a CPU's time, so the instructions and examples form a constant prefix, which
 engines cache. Only the best passages, the question and at most one line of instruction follow it.
+
+Engines also cache passages, and a class shares that cache. A cached prefix is read faster, so a student could
+guess a classmate's message word by word, by timing requests (Gu et al., 2025, "Auditing Prompt Caching in
+Language Model APIs"). A cache salt, which differs between students, therefore precedes the first text that a
+student controls. It need not be secret, because nobody can put text before their own salt.
 """
 
 import re
@@ -113,9 +118,9 @@ class AnswerPlan(NamedTuple):
 
 
 def build_prompts(
-    request: AuthorisedQuestion, plan: AnswerPlan, sources: Sequence[QuotedPassage]
+    request: AuthorisedQuestion, plan: AnswerPlan, sources: Sequence[QuotedPassage], salt: str = ""
 ) -> Iterator[Prompt]:
-    """Return the `candidate_prompts` for a question and its sources."""
+    """Return ever shorter prompts for a question and its sources. `salt` is the student's `cache_salt`."""
     reason = plan.reason
     quotes = [source.quote for source in (sources[-1:] if plan.rewording else sources)]
     if reason == RelevanceReason.QUESTION_DRAFT:
@@ -139,7 +144,12 @@ def build_prompts(
         instruction = f"{instruction} Answer in {_name_language(language, quotes)}.".lstrip()
     stands_alone = plan.rewording or reason in (RelevanceReason.ON_TOPIC, RelevanceReason.SUMMARY)
     history = () if stands_alone else request.history[-MAX_HISTORY_TURNS:]
-    return candidate_prompts(question, history, quotes, instruction)
+    return candidate_prompts(question, history, quotes, instruction, salt)
+
+
+def cache_salt(number: int) -> str:
+    """Return the line that separates one student's cached prompts from others'. Models ignore a comment."""
+    return f"<!-- {number} -->\n"
 
 
 def _name_language(code: str, passages: Sequence[str]) -> str:
@@ -153,7 +163,7 @@ def _name_language(code: str, passages: Sequence[str]) -> str:
 
 
 def candidate_prompts(
-    question: str, history: ChatHistory, passages: Sequence[str], instruction: str = ""
+    question: str, history: ChatHistory, passages: Sequence[str], instruction: str = "", salt: str = ""
 ) -> Iterator[Prompt]:
     """Yield ever shorter prompts, to be tried until one fits the model's context window.
 
@@ -165,6 +175,7 @@ def candidate_prompts(
         history: Previous (question, answer) pairs, oldest first.
         passages: Retrieved passages, best first.
         instruction: Follows the question, for chat models only.
+        salt: See `cache_salt`.
     """
     sanitize = partial(_CONTROL_TOKEN.sub, " ")
     turns = [
@@ -175,7 +186,8 @@ def candidate_prompts(
     while True:
         text = build_completion_prompt(question, turns, excerpts)
         if len(text) <= MAX_PROMPT_CHARS:
-            yield Prompt(build_chat_messages(f"{question}\n{instruction}".rstrip(), turns, excerpts), text)
+            messages = build_chat_messages(f"{question}\n{instruction}".rstrip(), turns, excerpts, salt)
+            yield Prompt(messages, text)
         if len(turns) > 1:
             del turns[0]
         elif len(excerpts) > 1:
@@ -189,10 +201,17 @@ def candidate_prompts(
             return
 
 
-def build_chat_messages(question: str, history: ChatHistory, passages: Sequence[str]) -> list[dict[str, str]]:
+def build_chat_messages(
+    question: str, history: ChatHistory, passages: Sequence[str], salt: str = ""
+) -> list[dict[str, str]]:
     """Return the prompt for a chat model as a list of `role` and `content` messages."""
     examples = [(_user_message(asked, [passage]), answer) for passage, asked, answer in _EXAMPLES]
-    return _chat(SYSTEM_PROMPT, [*examples, *history], _user_message(question, passages))
+    if not history:
+        return _chat(SYSTEM_PROMPT, examples, _user_message(question, passages, salt))
+    (asked, answer), *later = history
+    return _chat(
+        SYSTEM_PROMPT, [*examples, (salt + asked, answer), *later], _user_message(question, passages)
+    )
 
 
 def _draft_prompt(passage: str) -> Prompt:
@@ -207,8 +226,8 @@ def _chat(system: str, turns: ChatHistory, last: str) -> list[dict[str, str]]:
     return [*messages, {"role": "user", "content": last}]
 
 
-def _user_message(question: str, passages: Sequence[str]) -> str:
-    return "\n".join([*_context_section(passages), "", f"{QUESTION_LABEL} {question}"]).lstrip()
+def _user_message(question: str, passages: Sequence[str], salt: str = "") -> str:
+    return "\n".join([*_context_section(passages), "", f"{salt}{QUESTION_LABEL} {question}"]).lstrip()
 
 
 def build_completion_prompt(question: str, history: ChatHistory, passages: Sequence[str]) -> str:

@@ -38,6 +38,7 @@ from lms_desktop.protocol.tutor import (
 )
 from lms_desktop.resources import resource
 from lms_desktop.system.subprocesses import exit_with_parent
+from lms_desktop.tutor.llm.loader import is_torch_worthwhile
 from lms_desktop.tutor.llm.model_store import active_model_path
 from lms_desktop.tutor.relevance.safety import SafetyClassifier
 from lms_desktop.tutor.retrieval.encoder import EncoderError, load_encoder
@@ -65,8 +66,9 @@ class Worker:
         report = Reporter(context)
         self._process = psutil.Process()
         model = None if config.light else active_model_path(folder)
-        encoder = load_encoder(prefer_addon=not config.light)
-        reranker, notes = load_optional_reranker(prefer_addon=not config.light)
+        prefer_addon = not config.light and is_torch_worthwhile(model)
+        encoder = load_encoder(prefer_addon)
+        reranker, notes = load_optional_reranker(prefer_addon)
         self._generation = GenerationThread(model, report, notes) if model is not None else None
         self._fetcher = VectorFetcher(encoder, report)
         self._indexer = IndexerThread(

@@ -50,7 +50,7 @@ def turns(quick: bool) -> Iterator[dict[str, float]]:
         async with aclosing(stream(prompt)) as chunks:
             async for chunk in chunks:
                 if chunk.text and not first_tokens:
-                    first_tokens.append(_cpu_seconds())
+                    first_tokens.append(cpu_seconds())
                 yield chunk._replace(is_stop=chunk.is_stop or (quick and bool(chunk.text)))
 
     first, total, answers = [], [], []
@@ -67,11 +67,11 @@ def turns(quick: bool) -> Iterator[dict[str, float]]:
             for row in _select_rows()[:: 2 if quick else 1]:
                 yield {}
                 first_tokens.clear()
-                started = _cpu_seconds()
+                started = cpu_seconds()
                 result = trial.ask(TrialQuestion(row["question"], row["previous"]))
                 if first_tokens:
                     first.append(first_tokens[0] - started)
-                    total.append(_cpu_seconds() - started)
+                    total.append(cpu_seconds() - started)
                 answers.append(result)
                 _print_answer(row, result, first[-1] if first_tokens else 0.0)
     metrics = {"first_token_cpu_s": statistics.median(first)}
@@ -103,6 +103,6 @@ def _print_answer(row: Mapping[str, str], result: standalone.TrialResult, first_
             print(report, file=file)
 
 
-def _cpu_seconds() -> float:
+def cpu_seconds() -> float:
     process = psutil.Process()
     return sum(sum(member.cpu_times()[:2]) for member in (process, *process.children()))
