@@ -30,6 +30,7 @@ nav:
       - guides/paper-tests.md
       - guides/paper-commands.md
       - guides/administrator.md
+      - guides/gpu-host.md
       - guides/next-year.md
       - guides/data-protection.md
       - guides/scripting.md

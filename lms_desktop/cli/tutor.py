@@ -105,6 +105,9 @@ def _run_subcommand(options: argparse.Namespace, tutor_dir: Path) -> None:
                 )
             )
             print(message)
+        case "conversations":
+            model_store.set_conversations(tutor_dir, enabled=options.state == "on")
+            print(_("The tutor on this computer will restart with this setting in a few seconds."))
         case "remove":
             model_store.remove_model(tutor_dir, options.name)
             print(_("Removed {name} from this computer.").format(name=options.name))
@@ -352,6 +355,8 @@ def _list_models(tutor_dir: Path) -> None:
             description = _("{name}: cannot be used. {error}").format(name=name, error=error)
         print(f"{'*' if path == active else ' '} {description}")
     inventory = model_setup.take_inventory(tutor_dir)
+    if inventory.holds_conversations:
+        print(_("The selected model holds conversations."))
     print("\n" + _("Available with “lms-desktop tutor get NAME”:"))
     for model in inventory.models:
         if not model.installed:
@@ -447,6 +452,10 @@ def _build_parser(data: Path) -> argparse.ArgumentParser:
         "--outside", action="store_true", help=_("allow questions to be sent to a server on the internet")
     )
     use.add_argument("--api-key-file", type=Path, metavar="FILE", help=_("a file with the server's API key"))
+    conversations = add_subcommand(
+        "conversations", _("let the selected model ask questions and give feedback on students' replies")
+    )
+    conversations.add_argument("state", choices=("on", "off"))
     remove = add_subcommand("remove", _("delete an installed model"))
     remove.add_argument("name", metavar="NAME")
     fetch = add_subcommand(

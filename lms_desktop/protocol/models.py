@@ -10,7 +10,7 @@ from msgspec import Meta
 
 from lms_desktop.errors import Text, Translatable
 from lms_desktop.i18n import N_
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Record
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Record, Since, values_since
 
 MAX_SOURCE_LENGTH: Final = 300
 ModelSource = Annotated[str, Meta(max_length=MAX_SOURCE_LENGTH)]
@@ -31,6 +31,7 @@ def needs_fallback_consent(error: Text) -> bool:
     return isinstance(error, Translatable) and error.code == FALLBACK_NOTICE
 
 
+@values_since(CONVERSATIONS_ON=2, CONVERSATIONS_OFF=2)
 class ModelAction(StrEnum):
     """What a job does. Only `LOOK_UP` and `DOWNLOAD` use the internet."""
 
@@ -39,6 +40,8 @@ class ModelAction(StrEnum):
     DOWNLOAD = "download"  # and activate
     ACTIVATE = "activate"  # "" selects quoted passages
     REMOVE = "remove"
+    CONVERSATIONS_ON = "conversations_on"  # for the selected model
+    CONVERSATIONS_OFF = "conversations_off"
 
 
 class ModelOption(Record):
@@ -58,6 +61,7 @@ class ModelInventory(Record, tag=True):
     Attributes:
         active: The selected model, or "" for quoted passages. A model server matches none of `models`.
         recommended: The best model for this hardware, or "" if none can run.
+        holds_conversations: **Hold conversations** is on for the selected model.
     """
 
     models: Annotated[tuple[ModelOption, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
@@ -66,6 +70,7 @@ class ModelInventory(Record, tag=True):
     memory: int
     gpu_memory: int
     free_disk: int
+    holds_conversations: Annotated[bool, Since(2)] = False
 
 
 class ModelProgress(Record, tag=True):

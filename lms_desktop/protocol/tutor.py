@@ -20,17 +20,19 @@ from lms_desktop.trust.receipts import MAX_FILES
 from lms_desktop.trust.tutor_messages import (
     MAX_ATTACHED_TEXT_LENGTH,
     MAX_CHECKED_LINES,
+    MAX_DIALOGUE_TURNS,
     MAX_HISTORY_TURNS,
     MAX_QUESTION_LENGTH,
     MAX_SOURCES,
     QUESTION_ID_BYTES,
     AnswerStatus,
     CheckedLine,
+    DialogueTurn,
     MissingWords,
     QuotedPassage,
     StudyTask,
 )
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Hash, Record
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Hash, Record, Since
 
 MAX_FRAME_BYTES = 1 << 20
 MAX_VECTOR_HASHES = 32
@@ -51,6 +53,7 @@ NO_ENCODER_STATUS = 69
 QuestionId = Annotated[bytes, Meta(min_length=QUESTION_ID_BYTES, max_length=QUESTION_ID_BYTES)]
 MessageText = Annotated[str, Meta(max_length=MAX_QUESTION_LENGTH)]
 History = Annotated[tuple[tuple[str, str], ...], Meta(max_length=MAX_HISTORY_TURNS)]
+Dialogue = Annotated[tuple[DialogueTurn, ...], Meta(max_length=MAX_DIALOGUE_TURNS)]
 QuotedSources = Annotated[tuple[QuotedPassage, ...], Meta(max_length=64)]
 
 
@@ -153,6 +156,8 @@ class AuthorisedQuestion(TutorMessage):
         published: If set, no other document is quoted. The index can still hold some that were withdrawn.
         will_wait: Join the language model's queue even if it is long.
         locale: The tag of the course's language and region.
+        dialogue: The earlier turns that a host has signed. `history`, in contrast, is only the app's word.
+            None if the school's rules version does not allow dialogues yet.
     """
 
     id: QuestionId
@@ -173,6 +178,7 @@ class AuthorisedQuestion(TutorMessage):
     checking: CheckingLevel = CheckingLevel.FULL
     will_wait: bool = False
     locale: str = ""
+    dialogue: Annotated[Dialogue | None, Since(2)] = None
 
 
 class Cancel(TutorMessage):
@@ -351,6 +357,7 @@ class RelevanceReason(StrEnum):
     CONFIRMED = "confirmed"  # borderline, and the student confirmed that it is about the course
     WEAK_MATCH = "weak_match"  # answered, but the materials may not cover it
     REPHRASE = "rephrase"  # asks for more on the previous topic; without sources, nothing new is left
+    REPLY = "reply"  # continues a dialogue; the only source is a passage that the model has already read
     TRACEBACK = "traceback"  # contains a program's error message, which the student's app explains
 
     # The student's app answers these from school records (`RECORD_LOOKUP_REASONS`).
@@ -403,6 +410,15 @@ RECORD_LOOKUP_REASONS: Final = frozenset(
 )
 
 
+def ends_dialogue(status: AnswerStatus, reason: str) -> bool:
+    """Return whether an answer that has no `DialogueTurn` ends the dialogue before it.
+
+    A hint or a summary does, because the next message is about that. After a refusal, a due date or a reply
+    that got no feedback, the tutor's question is still open.
+    """
+    return status is AnswerStatus.ANSWERED and reason not in (RelevanceReason.REPLY, *RECORD_LOOKUP_REASONS)
+
+
 class RelevanceChecked(TutorMessage):
     """The result of the relevance check, with the closest passage. `reason` is a `RelevanceReason`."""
 
@@ -435,6 +451,7 @@ class AnswerFinished(TutorMessage):
         unsupported: Character spans of `text` that no source supports.
         work_check: What code found in the student's work, if they asked.
         checked_lines: The lines that `work_check` is about.
+        turn: Set if this answer starts or continues a dialogue.
     """
 
     engine: str
@@ -443,6 +460,7 @@ class AnswerFinished(TutorMessage):
     work_check: Text = ""
     checked_lines: Annotated[tuple[CheckedLine, ...], Meta(max_length=MAX_CHECKED_LINES)] = ()
     missing_words: MissingWords = ()
+    turn: Annotated[DialogueTurn | None, Since(2)] = None
 
 
 class AnswerFailed(TutorMessage):

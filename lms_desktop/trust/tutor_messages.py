@@ -13,7 +13,7 @@ from lms_desktop.errors import Text
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
 from lms_desktop.trust.receipts import MAX_FILES
 from lms_desktop.trust.signed import SignedRecord
-from lms_desktop.wire import Count, Hash, Number, Record, encode
+from lms_desktop.wire import Count, Hash, Number, Record, Since, encode, values_since
 
 QUESTION_ID_BYTES: Final = 16
 MAX_QUESTION_LENGTH: Final = 2_000
@@ -22,6 +22,8 @@ MAX_ATTACHED_TEXT_LENGTH: Final = 4_000
 """Maximum characters in the text that a student attaches to a question."""
 MAX_HISTORY_TURNS: Final = 6
 """Maximum number of (question, answer) pairs sent as context."""
+MAX_DIALOGUE_TURNS: Final = 48
+"""Maximum number of signed turns sent with a question."""
 MAX_ANSWER_LENGTH: Final = 4_000
 MAX_REASON_LENGTH: Final = 300
 MAX_SOURCES: Final = 8
@@ -33,6 +35,7 @@ MAX_UNSUPPORTED_SPANS: Final = 64
 MAX_CHECKED_LINES: Final = 40
 MAX_READING_LENGTH: Final = 400
 _MAX_HISTORY_BYTES: Final = 16_100  # fits the longest pair alongside the longest question
+_QUESTION_OVERHEAD_BYTES: Final = 256  # for the signature
 _DIGEST_TAG = domain_tag("ask-digest")
 
 TimeMs = Annotated[int, Meta(ge=0, le=253_370_764_799_999)]
@@ -48,6 +51,7 @@ MissingWords = Annotated[
 HistoryText = Annotated[str, Meta(max_length=MAX_QUESTION_LENGTH)]
 
 
+@values_since(SAMPLE_REPLY=2)
 class StudyKind(IntEnum):
     """The kinds of study help."""
 
@@ -61,6 +65,8 @@ class StudyKind(IntEnum):
     """Like `EXPLANATION`, but the request omits the correct answer, because the student may not see it."""
     CHECK = 6
     """Check a student's own work, which is in the question's text and attached text."""
+    SAMPLE_REPLY = 8
+    """Give feedback on the built-in reply whose index is `offset`. Only the sample course has these."""
 
 
 class StudyTask(Record):
@@ -90,6 +96,7 @@ class TutorQuestion(SignedRecord):
         attached_text: A draft or error message that the question refers to.
         will_wait: The author asked for the explanation that an earlier answer deferred, so the question joins
             the language model's queue even if that is long.
+        turns: The raw `SignedTurn`s of the dialogue that this message continues, oldest first.
     """
 
     TAG = domain_tag("ask")
@@ -106,6 +113,7 @@ class TutorQuestion(SignedRecord):
     attached_text: Annotated[str, Meta(max_length=MAX_ATTACHED_TEXT_LENGTH)] = ""
     study: StudyTask | None = None
     will_wait: bool = False
+    turns: Annotated[tuple[bytes, ...], Meta(max_length=MAX_DIALOGUE_TURNS), Since(2)] = ()
 
     def digest(self, cluster_id: bytes) -> bytes:
         """Return the 32-byte hash, signature included, by which an answer refers to this question."""
@@ -168,6 +176,55 @@ class QuotedPassage(Record):
     emphasis: tuple[Count, Count] | None = None
 
 
+class DialogueTurn(Record):
+    """A student's message and the response of a model that holds conversations.
+
+    Attributes:
+        passages: What the model was given to read for this message, best first. Only a turn that starts a
+            topic has any.
+    """
+
+    SINCE = 2
+
+    student: HistoryText
+    tutor: Annotated[str, Meta(max_length=MAX_ANSWER_LENGTH)]
+    passages: Annotated[tuple[QuotedPassage, ...], Meta(max_length=MAX_SOURCES)] = ()
+
+
+class SignedTurn(SignedRecord):
+    """A host's statement that it had this turn with this person.
+
+    Replies are checked less strictly than first messages, so a host must know that a dialogue is real. Hosts
+    keep no conversations. The app returns the signed turns with each message, to whichever host answers it.
+    """
+
+    SINCE = 2
+    TAG = domain_tag("dialogue-turn")
+    MAX_BYTES = 14 * 1024  # an answer has room for its text and sources twice
+
+    machine: Number
+    author: Number
+    course: Number
+    turn: DialogueTurn
+
+
+def find_dispensable_turn(turns: Sequence[DialogueTurn]) -> int:
+    """Return the index of the turn that a long dialogue loses first. Its current topic is kept longest."""
+    is_current_topic = bool(turns[0].passages) and not any(turn.passages for turn in turns[1:])
+    return 1 if is_current_topic and len(turns) > 1 else 0
+
+
+def truncate_turns(turns: Sequence[bytes], question: TutorQuestion) -> tuple[bytes, ...]:
+    """Return as many of the raw `SignedTurn`s as fit in a question that has none yet."""
+    room = TutorQuestion.MAX_BYTES - _QUESTION_OVERHEAD_BYTES - len(encode(question))
+    kept = list(turns)
+    parsed = [SignedTurn.parse(raw).turn for raw in turns]
+    while kept and (len(kept) > MAX_DIALOGUE_TURNS or len(encode(kept)) > room):
+        index = find_dispensable_turn(parsed)
+        del kept[index], parsed[index]
+    return tuple(kept)
+
+
 def extractive_answer(sources: Sequence[QuotedPassage]) -> str:
     """Format the sources as an answer, with one quote and `[n]` citation per paragraph.
 
@@ -219,6 +276,7 @@ class TutorAnswer(SignedRecord):
         is_deferred: The language model was busy or failed, so `text` has only the quotes. The author can ask
             for the generated explanation later.
         checked_lines: The lines that `work_check` is about.
+        turn: The raw `SignedTurn`, if this answer starts or continues a dialogue.
     """
 
     TAG = domain_tag("answer")
@@ -238,6 +296,7 @@ class TutorAnswer(SignedRecord):
     is_deferred: bool = False
     checked_lines: Annotated[tuple[CheckedLine, ...], Meta(max_length=MAX_CHECKED_LINES)] = ()
     missing_words: MissingWords = ()
+    turn: Annotated[bytes, Meta(max_length=SignedTurn.MAX_BYTES), Since(2)] = b""
 
     def __post_init__(self) -> None:
         if self.status == AnswerStatus.UNFINISHED:

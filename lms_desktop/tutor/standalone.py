@@ -31,12 +31,14 @@ from lms_desktop.protocol.tutor import (
     SourcesRetrieved,
     WorkerBusy,
     WorkerReport,
+    ends_dialogue,
 )
 from lms_desktop.text.risk_phrases import contains_risk_phrase
 from lms_desktop.text.subtitles import format_offset
 from lms_desktop.trust.tutor_messages import (
     QUESTION_ID_BYTES,
     AnswerStatus,
+    DialogueTurn,
     QuotedPassage,
     extractive_answer,
     has_supported_text,
@@ -233,6 +235,7 @@ class Trial:
         ]
         self._is_model_loading = generation is not None
         self._conversation: tuple[tuple[str, str], ...] = ()
+        self._dialogue: tuple[DialogueTurn, ...] = ()
         self.model = ""
         """The name of the loaded language model, if any."""
         self.problems = tuple(f"{name}: {UNSUPPORTED_NOTE}" for name in course.skipped)
@@ -288,6 +291,8 @@ class Trial:
         detected = contains_risk_phrase(question.question) or self._safety.is_at_risk(question.question)
         assignment = _ASSIGNMENT_ID if self._course.documents[0].document == _ASSIGNMENT_ID else 0
         history = self._history_of(question)
+        if not self._continues(question):
+            self._dialogue = ()
         self._retrieval.submit(
             AuthorisedQuestion(
                 bytes(QUESTION_ID_BYTES),
@@ -300,6 +305,7 @@ class Trial:
                 False,
                 (),
                 DEADLINE_MS,
+                dialogue=self._dialogue,
             )
         )
         decision = RelevanceChecked(AnswerStatus.UNFINISHED, 0, 0, "", None)
@@ -321,6 +327,10 @@ class Trial:
         )
         remembered = extractive_answer(sources) if rejected else finished.text
         self._conversation = (*history, (question.question, remembered))
+        if finished.turn is not None:
+            self._dialogue = (*self._dialogue, finished.turn)
+        elif ends_dialogue(decision.verdict, decision.reason):
+            self._dialogue = ()
         return TrialResult(
             question=question.question,
             previous=question.previous,
@@ -355,8 +365,11 @@ class Trial:
         if self._indexer.is_alive():
             self._indexer.close()
 
+    def _continues(self, question: TrialQuestion) -> bool:
+        return bool(self._conversation) and self._conversation[-1][0] == question.previous
+
     def _history_of(self, question: TrialQuestion) -> tuple[tuple[str, str], ...]:
-        if self._conversation and self._conversation[-1][0] == question.previous:
+        if self._continues(question):
             return truncate_history(self._conversation)
         return ((question.previous, ""),) if question.previous else ()
 

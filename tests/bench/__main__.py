@@ -46,6 +46,7 @@ MODULES = {
     "rush": "cluster.rush",
     "safety": "tutor.safety",
     "safety_languages": "tutor.safety_languages",
+    "sample_replies": "tutor.sample_replies",
     "school_year": "school_year",
     "shared_prompts": "tutor.shared_prompts",
     "spelling": "startup.spelling",

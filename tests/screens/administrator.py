@@ -37,6 +37,7 @@ from lms_desktop.views.machines.machine_dialogs import (
     RenameMachineDialog,
 )
 from lms_desktop.views.machines.machines import SampleQuestionDialog
+from lms_desktop.views.machines.model_trial import ModelTrialDialog
 from lms_desktop.views.machines.recovery_kit import KitsDialog, NewKitDialog
 from lms_desktop.views.machines.repair import RepairDialog
 from lms_desktop.views.people.old_key_grants import OldKeyGrantsDialog
@@ -109,6 +110,7 @@ async def administrator_screens(
     sample = SampleQuestionDialog(window, context, page.tutors[0])
     sample.submit_button.click()
     await camera.capture_dialog("computers-sample-question", window, sample)
+    await camera.capture_dialog("computers-model-test", window, ModelTrialDialog(window, context))
     unsynced = structs.replace(page.machines[2], name="PC-07", unsynced=1)
     machines: Any = current_page(window)
     machines.show_machines(replace(page, machines=(*page.machines[:2], unsynced)))

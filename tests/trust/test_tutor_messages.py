@@ -10,10 +10,13 @@ from lms_desktop.trust.tutor_messages import (
     MAX_ATTACHED_TEXT_LENGTH,
     MAX_QUESTION_LENGTH,
     AnswerStatus,
+    DialogueTurn,
     QuotedPassage,
+    SignedTurn,
     TutorAnswer,
     TutorQuestion,
     truncate_history,
+    truncate_turns,
 )
 from lms_desktop.wire import WireError, encode
 
@@ -204,3 +207,17 @@ def test_oversized_answer_cannot_be_signed(cluster_id: bytes, signer: SigningKey
             invalid.sign(cluster_id, signer)
     with pytest.raises(ValueError, match="out of range"):
         replace(ANSWER, unsupported=((30, 40),))
+
+
+@pytest.mark.parametrize("feedback", ["No.", "𝒳" * 500])
+def test_a_long_dialogue_keeps_its_topic_and_latest_turns(
+    cluster_id: bytes, signer: SigningKey, feedback: str
+) -> None:
+    turns = [DialogueTurn("Old?", "Old.", SOURCES), DialogueTurn("New?", "New.", SOURCES)]
+    turns += [DialogueTurn(str(number), feedback) for number in range(60)]
+    raw = [SignedTurn(4, 1, 7, turn).sign(cluster_id, signer).raw for turn in turns]
+    topic, *latest = truncate_turns(raw, QUESTION)
+    assert topic == raw[1]
+    assert 5 < len(latest) < 60
+    assert latest == raw[-len(latest) :]
+    replace(QUESTION, turns=(topic, *latest)).sign(cluster_id, signer)

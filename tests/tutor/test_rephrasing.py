@@ -16,7 +16,7 @@ from lms_desktop.tutor.relevance.classifier import BackgroundSet, RelevanceClass
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import IndexStore
 from lms_desktop.tutor.retrieval.reranker import Reranker
-from lms_desktop.tutor.worker.answers import build_grounding, plan_answer, select_sources
+from lms_desktop.tutor.worker.answers import build_grounding, build_guard, plan_answer, select_sources
 from lms_desktop.tutor.worker.indexer import IndexedCourse
 from tests.tutor.courses import make_question
 from tests.tutor.worksheets import SHEET, SOLUTIONS, TEXTS, assignments
@@ -81,7 +81,14 @@ def converse(
         routed = course.route(request, *classify_questions([(course.classifier, request)]))
         decision, sources = select_sources(request, course, routed, will_generate=has_model)
         plan = plan_answer(routed, decision.reason, sources) if has_model else None
-        turns.append(Turn(decision.reason, sources, plan, build_grounding(request, course, routed, sources)))
+        turns.append(
+            Turn(
+                decision.reason,
+                sources,
+                plan,
+                build_grounding(course, sources, build_guard(request, course, routed)),
+            )
+        )
         history.append((text, "Generated text." if plan else extractive_answer(sources)))
     return turns
 

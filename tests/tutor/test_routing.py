@@ -13,7 +13,7 @@ from lms_desktop.tutor.relevance.classifier import BackgroundSet, RelevanceClass
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import IndexStore
 from lms_desktop.tutor.retrieval.reranker import Reranker
-from lms_desktop.tutor.worker.answers import build_grounding, select_sources
+from lms_desktop.tutor.worker.answers import build_grounding, build_guard, select_sources
 from lms_desktop.tutor.worker.indexer import IndexedCourse
 from tests.tutor.courses import make_question
 from tests.tutor.worksheets import INTEREST, REEFS, SHEET, SOLUTIONS, TEXTS, assignments
@@ -65,7 +65,7 @@ def converse(course: IndexedCourse, *texts: str, assignment: int = SHEET, attach
         routed = course.route(request, *classify_questions([(course.classifier, request)]))
         decision, sources = select_sources(request, course, routed, will_generate=True)
         history.append((text, extractive_answer(sources)))
-    answer_filter = AnswerFilter(text, build_grounding(request, course, routed, sources))
+    answer_filter = AnswerFilter(text, build_grounding(course, sources, build_guard(request, course, routed)))
     return Reply(decision.verdict is AnswerStatus.ANSWERED, decision.reason, sources, answer_filter)
 
 

@@ -75,6 +75,13 @@ def test_a_withheld_answer_is_mentioned_below_the_quotes() -> None:
     assert "is not shown" in answer.text.partition(SOURCE.quote)[2]
 
 
+def test_no_feedback_accompanies_the_safety_message() -> None:
+    assert "Try again." in render(text="Try again.", reason_code="reply").text
+    assert (
+        "Try again." not in render(text="Try again.", reason_code="reply", help_text="Talk to an adult.").text
+    )
+
+
 def test_no_unconfirmed_text_accompanies_the_safety_message() -> None:
     answer = render(text="It is hot.", unsupported=((0, 10),), help_text="Talk to an adult.")
     assert "It is hot." not in answer.text

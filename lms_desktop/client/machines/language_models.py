@@ -4,9 +4,13 @@ import asyncio
 from collections.abc import AsyncIterator
 from typing import Final
 
+from lms_desktop.client.errors import ClientError
+from lms_desktop.client.machines.machines import ask_sample_question
 from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
 from lms_desktop.protocol.local import CancelModelJob, GetModelState, ModelState, StartModelJob
 from lms_desktop.protocol.models import ModelAction
+from lms_desktop.trust.tutor_messages import StudyKind, StudyTask
 
 POLL_INTERVAL_S: Final = 0.25
 
@@ -24,6 +28,23 @@ async def run_job(session: Session, action: ModelAction, model: str = "") -> Asy
         yield state
         await asyncio.sleep(POLL_INTERVAL_S)
     yield state
+
+
+async def judge_sample_reply(session: Session, index: int) -> str:
+    """Return this computer's model's feedback, in Markdown, on one of `load_sample_replies`.
+
+    Raises:
+        ClientError: No language model is running, or it failed.
+    """
+    task = StudyTask(StudyKind.SAMPLE_REPLY, offset=index)
+    await session.require_supported(task)
+    machine_id = (await session.link.hello()).machine or 0
+    answer = await ask_sample_question(session, machine=machine_id, study=task)
+    if not answer.is_generated:
+        raise ClientError(
+            _("The language model could not be loaded."), hint=_("See the tutor's status on Computers.")
+        )
+    return answer.text
 
 
 async def cancel_job(session: Session) -> None:

@@ -54,7 +54,7 @@ from lms_desktop.school.machines.machines import (
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.keyring import derive_join_keys, generate_join_token
 from lms_desktop.trust.primitives import random_bytes
-from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, TutorAnswer, TutorQuestion
+from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, StudyTask, TutorAnswer, TutorQuestion
 from lms_desktop.trust.voter_chain import voter_pin
 
 TUTOR_STATE_TIMEOUT_S = 5.0
@@ -555,10 +555,16 @@ class SampleAnswer:
     text: str
     first_token_s: float
     total_s: float
+    is_generated: bool
 
 
-async def ask_sample_question(session: Session, *, machine: int) -> SampleAnswer:
+async def ask_sample_question(
+    session: Session, *, machine: int, study: StudyTask | None = None
+) -> SampleAnswer:
     """Test a machine's tutor with a question about its built-in sample text. Nothing is stored.
+
+    Args:
+        study: Asks for feedback on a sample reply instead.
 
     Raises:
         NodeRequestError: The tutor failed or is busy.
@@ -571,6 +577,7 @@ async def ask_sample_question(session: Session, *, machine: int) -> SampleAnswer
         question_id=random_bytes(QUESTION_ID_BYTES),
         time_ms=await session.now_ms(),
         text=_(SAMPLE_QUESTION),
+        study=study,
     ).sign(session.cluster_id, session.keys.signing)
     started_at = time.monotonic()
     await session.link.call(AskTutor(question.raw, machine))
@@ -584,7 +591,9 @@ async def ask_sample_question(session: Session, *, machine: int) -> SampleAnswer
                 case TextDelta():
                     first_token_s = first_token_s or elapsed_s
                 case AnswerSigned(answer=raw):
-                    return SampleAnswer(TutorAnswer.parse(raw).text, first_token_s or elapsed_s, elapsed_s)
+                    answer = TutorAnswer.parse(raw)
+                    is_generated = answer.engine == "generative"
+                    return SampleAnswer(answer.text, first_token_s or elapsed_s, elapsed_s, is_generated)
                 case AnswerFailed(message=message):
                     raise NodeRequestError("no_tutor", str(message))
                 case WorkerBusy():

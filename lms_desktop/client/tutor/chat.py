@@ -218,9 +218,11 @@ class ExchangeState:
     def generated_text(self) -> str:
         """The language model's text to display. It is empty if the quoted passages are the whole answer.
 
-        A student who is shown the safety message may be at risk, and is not shown an unconfirmed answer.
+        A student who is shown the safety message may be at risk, and is not shown an unconfirmed answer, nor
+        feedback, which nothing has checked.
         """
-        if self.engine == EXTRACTIVE_ENGINE or (self.help_text and not self.is_supported):
+        is_confirmed = self.is_supported and self.reason_code != RelevanceReason.REPLY
+        if self.engine == EXTRACTIVE_ENGINE or (self.help_text and not is_confirmed):
             return ""
         return self.text
 

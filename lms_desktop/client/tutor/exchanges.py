@@ -9,7 +9,7 @@ from lms_desktop.client.keys.encryption import ExchangeContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.record_answers import RecordAnswer, answer_from_records
 from lms_desktop.i18n import N_, _
-from lms_desktop.protocol.tutor import RECORD_LOOKUP_REASONS, RelevanceReason
+from lms_desktop.protocol.tutor import RECORD_LOOKUP_REASONS, RelevanceReason, ends_dialogue
 from lms_desktop.school.machines.machines import MachineIdentityRow, list_machine_identities
 from lms_desktop.school.people.people import list_signing_keys
 from lms_desktop.school.tutor.tutor import DocumentRow
@@ -55,6 +55,7 @@ _NOTHING_NEW_MESSAGE = N_("The tutor has nothing new to show you on this topic. 
 _REASON_MESSAGES = {
     "on_topic": "",
     "follow_up": "",
+    "reply": "",
     "confirmed": _WEAK_MATCH_MESSAGE,
     "weak_match": _WEAK_MATCH_MESSAGE,
     "rephrase": N_("Here is another look at this topic. If it is still unclear, ask your instructor."),
@@ -169,6 +170,7 @@ class Exchange(ExchangeHeader):
         checked_lines: How that work was read.
         is_deferred: The answer has only quotes, and its author can ask for the generated explanation.
         is_explanation: The author asked this question again with **Explain**.
+        turns: The raw `SignedTurn`s to send with the next message. Empty unless a dialogue is open.
     """
 
     question: str = ""
@@ -189,6 +191,7 @@ class Exchange(ExchangeHeader):
     checked_lines: tuple[CheckedLine, ...] = ()
     is_deferred: bool = False
     is_explanation: bool = False
+    turns: tuple[bytes, ...] = ()
 
     @property
     def is_records_lookup(self) -> bool:
@@ -357,6 +360,7 @@ class ExchangeVerifier:
             checked_lines=answer.checked_lines,
             is_deferred=answer.is_deferred,
             is_explanation=question.will_wait,
+            turns=_turns_after(question, answer),
             study=question.study,
         )
 
@@ -371,8 +375,15 @@ class ExchangeVerifier:
             confirmed=question.confirmed,
             reason=reason,
             text=partial,
+            turns=question.turns,
             study=question.study,
         )
+
+
+def _turns_after(question: TutorQuestion, answer: TutorAnswer) -> tuple[bytes, ...]:
+    if answer.turn:
+        return (*question.turns, answer.turn)
+    return () if ends_dialogue(answer.status, answer.reason) else question.turns
 
 
 async def attach_record_answers(session: Session, exchanges: Sequence[Exchange]) -> tuple[Exchange, ...]:

@@ -26,7 +26,12 @@ _NOT_COVERED: Final = (
     RelevanceReason.UNSURE,
     RelevanceReason.ONLY_MATCH,
 )
-_NOT_ABOUT_A_PAGE: Final = (RelevanceReason.SUMMARY, RelevanceReason.WHICH_DOCUMENT, RelevanceReason.PRACTICE)
+_NOT_ABOUT_A_PAGE: Final = (
+    RelevanceReason.SUMMARY,
+    RelevanceReason.WHICH_DOCUMENT,
+    RelevanceReason.PRACTICE,
+    RelevanceReason.REPLY,
+)
 _RELATED_SCORE: Final = 400  # relevance in thousandths; a borderline message below it is often just chat
 _CLITIC: Final = re.compile(r"\b\w{1,2}['’]|['’]\w{1,2}\b")  # as in "l'eau" and "what's"
 _PERSONAL: Final = re.compile(

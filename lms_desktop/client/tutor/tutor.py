@@ -6,6 +6,8 @@ import time
 from collections.abc import AsyncGenerator, Iterable
 from dataclasses import dataclass
 
+from msgspec.structs import replace
+
 from lms_desktop.client.courses.sources import Source, list_documents, resolve_passage
 from lms_desktop.client.errors import ClientError, InvalidInputError, NodeRequestError, NodeUnreachableError
 from lms_desktop.client.keys.encryption import EXCHANGE, ExchangeContent, encrypt_item
@@ -50,6 +52,7 @@ from lms_desktop.trust.tutor_messages import (
     TutorQuestion,
     extractive_answer,
     truncate_history,
+    truncate_turns,
 )
 from lms_desktop.trust.tutor_messages import StudyKind as StudyKind
 from lms_desktop.trust.tutor_messages import StudyTask as StudyTask
@@ -212,35 +215,39 @@ class TutorRequest:
         self._machine = (
             await session.link.call(GetTutorState(self._course))
         ).number or await self._own_machine()
+        history, turns = await self._load_context()
         try:
-            return TutorQuestion(
+            question = TutorQuestion(
                 author=session.person.number,
                 course=self._course,
                 assignment=self._assignment or 0,
                 question_id=self.id,
                 time_ms=await session.now_ms(),
                 text=self._text,
-                history=truncate_history(await self._load_history(), self.attached_text),
+                history=truncate_history(history, self.attached_text),
                 confirmed=self._confirmed,
                 attached_text=self.attached_text,
                 study=self.study,
                 will_wait=self.explains is not None,
-            ).sign(session.cluster_id, keys.signing)
+            )
+            question = replace(question, turns=truncate_turns(turns, question))
+            return question.sign(session.cluster_id, keys.signing)
         except WireError as error:
             raise InvalidInputError(str(error)) from error
 
     async def _own_machine(self) -> int:
         return (await self._session.link.hello()).machine or 0
 
-    async def _load_history(self) -> list[tuple[str, str]]:
-        """Return the conversation's recent (question, answer) pairs, oldest first."""
+    async def _load_context(self) -> tuple[list[tuple[str, str]], tuple[bytes, ...]]:
+        """Return the conversation's recent (question, answer) pairs, and the turns of its open dialogue."""
         rows = await self._session.query(list_conversation_exchanges, self._conversation)
         own_rows = [row for row in rows if row.author == self._session.person.number]
         pending = await list_pending_exchanges(self._session, course=self._course)
         own_rows += [row for row in reversed(pending) if row.conversation == self._conversation]
         if self.explains is not None:
             own_rows = [row for row in own_rows if row.asked_at < self.explains.asked_ms]
-        return build_history(await decrypt_own_exchanges(self._session, own_rows[-MAX_HISTORY_EXCHANGES:]))
+        exchanges = await decrypt_own_exchanges(self._session, own_rows[-MAX_HISTORY_EXCHANGES:])
+        return build_history(exchanges), exchanges[-1].turns if exchanges else ()
 
     async def _send_question(self, question: TutorQuestion) -> None:
         try:
@@ -464,8 +471,8 @@ class UnsavedRequest(TutorRequest):
             raise ClientError(_("The tutor is busy."), hint=_("Try again in a few minutes."))
         return exchange
 
-    async def _load_history(self) -> list[tuple[str, str]]:
-        return [(self._previous, "")] if self._previous else []
+    async def _load_context(self) -> tuple[list[tuple[str, str]], tuple[bytes, ...]]:
+        return [(self._previous, "")] if self._previous else [], ()
 
     async def _store(
         self, header: ExchangeHeader, question: TutorQuestion, content: ExchangeContent

@@ -13,6 +13,7 @@ from lms_desktop.errors import translatable
 from lms_desktop.node.errors import PeerError
 from lms_desktop.protocol.tutor import SAMPLE_COURSE, CheckingLevel
 from lms_desktop.school.courses.courses import course_locale, is_enrolled, is_staff
+from lms_desktop.school.machines.machines import gpu_host_ids, machine_public_keys
 from lms_desktop.school.people.people import Role, active_signing_key, role_of
 from lms_desktop.school.quizzes.quizzes import list_running_exams, running_attempts
 from lms_desktop.school.rules import active_rules_version
@@ -26,7 +27,8 @@ from lms_desktop.school.tutor.tutor import (
     published_documents,
     tutor_disabled_assignments,
 )
-from lms_desktop.trust.tutor_messages import StudyKind, TutorQuestion
+from lms_desktop.trust.tutor_messages import DialogueTurn, SignedTurn, StudyKind, TutorQuestion
+from lms_desktop.wire import required_version
 
 MAX_QUESTION_AGE_MS = 10 * 60_000
 HOUR_S = 3_600.0
@@ -46,6 +48,7 @@ class TutorPermit:
     published: tuple[int, ...] | None = None
     checking: CheckingLevel = CheckingLevel.FULL
     locale: str = ""
+    dialogue: tuple[DialogueTurn, ...] | None = None
 
 
 class QuestionAuthoriser:
@@ -88,9 +91,8 @@ class QuestionAuthoriser:
             raise PeerError(
                 "not_allowed", translatable("You must be enrolled in this course to use its tutor")
             )
-        is_draft = request.study is not None and request.study.kind is StudyKind.QUESTION_DRAFT
-        if is_draft and not teaches:
-            raise PeerError("not_allowed", translatable("Only course staff can draft quiz questions"))
+        study_kind = None if request.study is None else request.study.kind
+        _check_study_kind(study_kind, teaches=teaches)
         if not self._is_open(request):
             raise PeerError(
                 "not_allowed", translatable("The course or assignment does not exist or has been archived")
@@ -106,10 +108,32 @@ class QuestionAuthoriser:
         closed = tutor_disabled_assignments(self._db, request.course, now)
         solutions = embargoed_solutions(self._db, request.course, now)
         published = tuple(published_documents(self._db, request.course, request.assignment))
-        hints_only = setting.mode == TutorMode.HINTS and not is_draft
+        hints_only = setting.mode == TutorMode.HINTS and study_kind is not StudyKind.QUESTION_DRAFT
         checking = checking_level(self._db, request.author, request.course, request.assignment, now)
         locale = course_locale(self._db, request.course).tag
-        return TutorPermit(request, hints_only, setting.steps, closed, solutions, published, checking, locale)
+        dialogue = self._verify_dialogue(request)
+        return TutorPermit(
+            request, hints_only, setting.steps, closed, solutions, published, checking, locale, dialogue
+        )
+
+    def _verify_dialogue(self, request: TutorQuestion) -> tuple[DialogueTurn, ...] | None:
+        """Return the latest turns that a GPU host signed for this author and course, or None if unsupported.
+
+        A turn that fails is not an error, because its computer may have stopped being a host since. Other
+        computers' signatures do not count, because a student controls her own computer's key.
+        """
+        if self.rules_version < required_version(SignedTurn):
+            return None
+        host_keys = {host: machine_public_keys(self._db, host) for host in gpu_host_ids(self._db)}
+        turns: list[DialogueTurn] = []
+        for signed in map(SignedTurn.parse, request.turns):
+            keys = host_keys.get(signed.machine)
+            is_own = (signed.author, signed.course) == (request.author, request.course)
+            if is_own and keys is not None and signed.verify(self._cluster_id, keys[0]):
+                turns.append(signed.turn)
+            else:
+                turns.clear()
+        return tuple(turns)
 
     def _is_open(self, request: TutorQuestion) -> bool:
         row = self._db.execute(
@@ -140,6 +164,14 @@ class QuestionAuthoriser:
                 hint=translatable("Try again in {minutes} min, or ask your instructor.", minutes=minutes),
             )
         recent.setdefault(digest, now)
+
+
+def _check_study_kind(kind: StudyKind | None, *, teaches: bool) -> None:
+    """Raise `PeerError` if a member of a course may not ask for this kind of study help in it."""
+    if kind is StudyKind.QUESTION_DRAFT and not teaches:
+        raise PeerError("not_allowed", translatable("Only course staff can draft quiz questions"))
+    if kind is StudyKind.SAMPLE_REPLY:
+        raise PeerError("not_allowed", translatable("Only administrators can test a language model"))
 
 
 def checking_level(

@@ -42,7 +42,9 @@ from lms_desktop.trust.tutor_messages import (
     MAX_REASON_LENGTH,
     MAX_UNSUPPORTED_SPANS,
     AnswerStatus,
+    DialogueTurn,
     QuotedPassage,
+    SignedTurn,
     StudyKind,
     TutorAnswer,
     TutorQuestion,
@@ -256,6 +258,7 @@ class QuestionDispatcher:
                     checking=question.permit.checking,
                     will_wait=request.will_wait or question.needs_model,
                     locale=question.permit.locale,
+                    dialogue=question.permit.dialogue,
                 )
             )
             if not question.sent:
@@ -405,6 +408,7 @@ class QuestionDispatcher:
                 checked_lines=done.checked_lines,
                 is_deferred=is_deferred,
                 missing_words=done.missing_words,
+                turn=self._sign_turn(request, done.turn),
             )
             answer = wire.at_version(answer, self._authoriser.rules_version).sign(self._cluster_id, self._key)
         except (wire.WireError, ValueError):
@@ -412,6 +416,16 @@ class QuestionDispatcher:
             self._finish(question, AnswerFailed("too_long", message, True))
             return
         self._finish(question, AnswerSigned(answer.raw))
+
+    def _sign_turn(self, request: TutorQuestion, turn: DialogueTurn | None) -> bytes:
+        """Return a raw `SignedTurn`, or b"" if there is no turn or it is too large to send back."""
+        if turn is None:
+            return b""
+        try:
+            signed = SignedTurn(self._machine, request.author, request.course, turn)
+            return signed.sign(self._cluster_id, self._key).raw
+        except wire.WireError:
+            return b""
 
     def _fail(self, question: OpenQuestion, code: str, message: Text, retryable: bool) -> None:
         self._give_up(question, AnswerFailed(code, message, retryable))
@@ -445,6 +459,7 @@ def _fingerprint(request: TutorQuestion) -> bytes:
             request.history,
             request.attached_text,
             request.study,
+            request.turns,
         )
     )
     return hashlib.blake2b(content, digest_size=16).digest()

@@ -25,6 +25,8 @@ from lms_desktop.system.subprocesses import (
 
 ACTIVE_MODEL_FILE = "active"
 """The file in the models folder that names the model to load."""
+CONVERSATIONS_FILE = ".conversations"
+"""The file in the models folder that exists while the selected model may hold conversations."""
 CHECKSUMS_FILE = "SHA256SUMS"
 """The file in a model's folder that lists its files and their hashes."""
 DOWNLOAD_FOLDER = "incoming"
@@ -65,13 +67,21 @@ class ModelSync:
             return None
 
     @property
-    def selection(self) -> tuple[str | None, int]:
-        """`active` and when it was installed, in nanoseconds or 0. Changes if the model is replaced."""
+    def selection(self) -> tuple[str | None, int, bool]:
+        """`active`, when it was installed (in nanoseconds, or 0), and whether it may hold conversations.
+
+        The worker must restart when this changes.
+        """
         name = self.active
+        holds_conversations = (self._models / CONVERSATIONS_FILE).exists()
         try:
-            return name, (self._models / (name or "") / CHECKSUMS_FILE).stat().st_mtime_ns
+            return (
+                name,
+                (self._models / (name or "") / CHECKSUMS_FILE).stat().st_mtime_ns,
+                holds_conversations,
+            )
         except (OSError, ValueError):
-            return name, 0
+            return name, 0, holds_conversations
 
     def tick(self) -> None:
         """Start a download if no model is selected. Call this once a second on a GPU host."""

@@ -17,8 +17,8 @@ _WITHHELD: Final = (Unsupported.SOLUTION, Unsupported.VERDICT)
 
 CONTEXT_LABEL: Final = "From the course:"
 QUESTION_LABEL: Final = "Question:"
-_STOP_SEQUENCES: Final = (f"\n{QUESTION_LABEL}", f"\n{CONTEXT_LABEL}")
-"""A model that emits the prompt's labels is inventing further turns or repeating its prompt."""
+STUDENT_LABEL: Final = "Student:"
+_QUESTION_END: Final = re.compile(r"[?？؟][*_\"”’»]*\s*\Z")
 
 REASONING_BLOCK: Final = re.compile(
     r"(?:<think(?:ing)?>|\[THINK\]).*?(?:</think(?:ing)?>|\[/THINK\]|\Z)|</think>|\[/THINK\]", re.DOTALL
@@ -51,6 +51,9 @@ class AnswerFilter:
         unsupported: Spans in `text` of sentences that no source supports.
         is_complete: True once generation should stop.
     """
+
+    _STOP_SEQUENCES = (f"\n{QUESTION_LABEL}", f"\n{CONTEXT_LABEL}")
+    """A model that emits the prompt's labels is inventing further turns or repeating its prompt."""
 
     def __init__(
         self,
@@ -122,16 +125,20 @@ class AnswerFilter:
             self._release_held_back()  # a conclusion such as "So yes." resembles no passage
         return self.text[previous_length:]
 
-    def _add_sentence(self, sentence: str) -> None:
-        result: int | Unsupported | None
+    def _check(self, sentence: str, *, allows_verdict: bool = False) -> Unsupported | None:
+        """Return why a sentence is flagged or withheld, or None if it can be shown as it is."""
         if blocks := _BLOCK.findall(sentence):
-            result = self._grounding.check_block("\n".join(blocks))
-        else:
-            result = self._grounding.check(_LIST_MARKER.sub("", sentence.rpartition(":\n")[2]).strip())
+            return self._grounding.check_block("\n".join(blocks))
+        statement = _LIST_MARKER.sub("", sentence.rpartition(":\n")[2]).strip()
+        result = self._grounding.check(statement, allows_verdict=allows_verdict)
+        return result if isinstance(result, Unsupported) else None
+
+    def _add_sentence(self, sentence: str) -> None:
+        result = self._check(sentence)
         if result in _WITHHELD:
             self._has_withheld = True
             self.is_complete = self._stop_at_unsupported
-        elif self._stop_at_unsupported and isinstance(result, Unsupported):
+        elif self._stop_at_unsupported and result is not None:
             self._held_back.append(sentence)
             self.is_complete = True
         elif result is Unsupported.UNRELATED:
@@ -164,7 +171,7 @@ class AnswerFilter:
     def _new_sentences(self, *, is_final: bool) -> Iterator[str]:
         """Yield the sentences completed since the last call, each with its leading whitespace."""
         text = REASONING_BLOCK.sub("", self._output).rstrip()
-        stops = [position for stop in _STOP_SEQUENCES if (position := text.find(stop)) >= 0]
+        stops = [position for stop in self._STOP_SEQUENCES if (position := text.find(stop)) >= 0]
         if stops:
             text = text[: min(stops)]
             is_final = True
@@ -204,6 +211,28 @@ class AnswerFilter:
         return detected == expected or (
             detected != "en" and detect_language(f"{self._question} {text}") == expected
         )
+
+
+class OpeningFilter(AnswerFilter):
+    """Checks the first answer of a dialogue as usual, except for questions, which claim nothing."""
+
+    _STOP_SEQUENCES = (f"\n{STUDENT_LABEL}", f"\n{CONTEXT_LABEL}")
+
+    def _check(self, sentence: str, *, allows_verdict: bool = False) -> Unsupported | None:
+        result = super()._check(sentence, allows_verdict=allows_verdict)
+        return None if _QUESTION_END.search(sentence) and result not in _WITHHELD else result
+
+
+class FeedbackFilter(OpeningFilter):
+    """Withholds only possible solutions, because praise and hints are in no passage."""
+
+    def _check(self, sentence: str, *, allows_verdict: bool = True) -> Unsupported | None:
+        result = super()._check(sentence, allows_verdict=allows_verdict)
+        return result if result is Unsupported.SOLUTION else None
+
+    def _is_expected_language(self, text: str) -> bool:
+        """Accept any language. A reply such as "3.2" has none, and a student may switch."""
+        return True
 
 
 class DraftFilter(AnswerFilter):

@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 from lms_desktop.errors import Text
 
 MAX_CONTEXT_TOKENS: Final = 2_048  # enough for passages, history and answer; limits the KV cache
+DIALOGUE_CONTEXT_TOKENS: Final = 4_096  # three passages and about 30 turns
 MAX_ANSWER_TOKENS: Final = 256
 MAX_CPU_SLOTS: Final = 4  # with more, a whole class would miss its deadline together
 

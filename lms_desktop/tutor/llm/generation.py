@@ -13,6 +13,8 @@ from datetime import date
 from functools import partial
 from typing import Final
 
+from msgspec.structs import replace
+
 from lms_desktop.errors import Text, as_text, join_texts, translatable
 from lms_desktop.protocol.tutor import (
     WRITING_GRACE_S,
@@ -28,9 +30,9 @@ from lms_desktop.protocol.tutor import (
     WorkerReport,
 )
 from lms_desktop.system.process_timer import ProcessTimer
-from lms_desktop.trust.tutor_messages import QuotedPassage, extractive_answer
+from lms_desktop.trust.tutor_messages import DialogueTurn, QuotedPassage, extractive_answer
 from lms_desktop.tutor.llm import scheduler
-from lms_desktop.tutor.llm.answer_filter import AnswerFilter, DraftFilter
+from lms_desktop.tutor.llm.answer_filter import AnswerFilter, DraftFilter, FeedbackFilter, OpeningFilter
 from lms_desktop.tutor.llm.backend import (
     Backend,
     BackendError,
@@ -39,7 +41,13 @@ from lms_desktop.tutor.llm.backend import (
     PromptTooLongError,
 )
 from lms_desktop.tutor.llm.grounding import GroundingChecker
-from lms_desktop.tutor.llm.prompts import AnswerPlan, build_prompts, cache_salt, candidate_prompts
+from lms_desktop.tutor.llm.prompts import (
+    AnswerPlan,
+    build_prompts,
+    cache_salt,
+    candidate_prompts,
+    dialogue_prompts,
+)
 from lms_desktop.tutor.llm.scheduler import FairQueue, QueueEntry
 
 STALL_TIMEOUT_S: Final = 300.0
@@ -58,12 +66,15 @@ _FAILURE_MESSAGES: Final = {
 }
 
 
-async def warm_up(backend: Backend) -> None:
+async def warm_up(backend: Backend, *, holds_conversations: bool = False) -> None:
     """Fill the engine's prefix caches, so that the first students wait no longer than later ones."""
+    if holds_conversations:
+        prompt = next(dialogue_prompts([DialogueTurn("Why?", "")]))
+    else:
+        prompt = next(candidate_prompts("Why?", (), ["..."]))
 
     async def read_prefix() -> None:
         with suppress(BackendError, TimeoutError):  # a real question will report it
-            prompt = next(candidate_prompts("Why?", (), ["..."]))
             async with asyncio.timeout(STALL_TIMEOUT_S), aclosing(backend.stream(prompt)) as chunks:
                 async for chunk in chunks:
                     if chunk.text:
@@ -110,7 +121,10 @@ def final_updates(
         emitted += answer_filter.release_unconfirmed()
     unsupported = tuple(answer_filter.unsupported)
     updates = [QuestionUpdate(request.id, TextDelta(emitted, unsupported))] if emitted else []
-    finished = AnswerFinished("generative", answer_filter.text, unsupported)
+    turn = None
+    if plan.dialogue and answer_filter.text:
+        turn = replace(plan.dialogue[-1], tutor=answer_filter.text)
+    finished = AnswerFinished("generative", answer_filter.text, unsupported, turn=turn)
     return [*updates, QuestionUpdate(request.id, finished)]
 
 
@@ -127,7 +141,10 @@ class AnswerGenerator:
         backend: Backend,
         report: Callable[[WorkerReport], None],
         clock: Callable[[], float] = time.monotonic,
+        *,
+        holds_conversations: bool = False,
     ) -> None:
+        self._holds_conversations = holds_conversations
         self.backend: Final = backend
         self._report = report
         self._clock = clock
@@ -196,7 +213,9 @@ class AnswerGenerator:
         """
         if today != self._warmed_on and not self._tasks:
             self._warmed_on = today
-            self._warming = asyncio.create_task(warm_up(self.backend))
+            self._warming = asyncio.create_task(
+                warm_up(self.backend, holds_conversations=self._holds_conversations)
+            )
 
     def check_health(self) -> None:
         """Raise `EngineStoppedError` if the engine has died or hangs, or any unexpected error of a request.
@@ -216,12 +235,15 @@ class AnswerGenerator:
     ) -> AnswerFilter:
         if plan.reason == RelevanceReason.QUESTION_DRAFT:
             return DraftFilter(request.text, grounding)
+        if plan.is_feedback:
+            return FeedbackFilter(request.text, grounding)
         already_shown = ""
         if plan.rewording:
             already_shown = " ".join(
                 [grounding.sources[-1].quote, *(answer for _, answer in request.history)]
             )
-        return AnswerFilter(
+        filter_type = OpeningFilter if plan.dialogue else AnswerFilter
+        return filter_type(
             f"{plan.topic} {request.text}".lstrip(),
             grounding,
             already_shown=already_shown,

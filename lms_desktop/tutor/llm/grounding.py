@@ -114,8 +114,12 @@ class GroundingChecker:
         is_solution = self._guard.is_about_task or (self._guard.forbids_code and "```" in block)
         return Unsupported.SOLUTION if is_solution else Unsupported.UNVERIFIED
 
-    def check(self, sentence: str) -> int | Unsupported:
-        """Return the 1-based number of the passage that supports the sentence, or why none does."""
+    def check(self, sentence: str, *, allows_verdict: bool = False) -> int | Unsupported:
+        """Return the 1-based number of the passage that supports the sentence, or why none does.
+
+        Args:
+            allows_verdict: Check a verdict like any other sentence, which may find a solution in it.
+        """
         if not self._sentences:
             return Unsupported.UNRELATED
         stems = _stems(_tokenize(sentence))
@@ -125,7 +129,8 @@ class GroundingChecker:
         ]
         (vector,) = self._encoder.encode([sentence])
         cosines = self._vectors @ vector
-        if (self._verdict_vectors @ vector).max() >= max(VERDICT_THRESHOLD, cosines.max()):
+        is_verdict = (self._verdict_vectors @ vector).max() >= max(VERDICT_THRESHOLD, cosines.max())
+        if is_verdict and not allows_verdict:
             return Unsupported.VERDICT
         scores = cosines + OVERLAP_WEIGHT * np.array(overlap)
         number, quote, nearest = self._sentences[int(scores.argmax())]

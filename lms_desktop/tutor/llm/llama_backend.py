@@ -22,6 +22,7 @@ from lms_desktop.system.subprocesses import (
     subprocess_command,
 )
 from lms_desktop.tutor.llm.backend import (
+    MAX_CONTEXT_TOKENS,
     MAX_CPU_SLOTS,
     Backend,
     BackendError,
@@ -57,7 +58,9 @@ class LlamaBackend(Backend):
         threads = int(os.environ.get("OMP_NUM_THREADS") or psutil.cpu_count(logical=False) or 1)
         self.device = CPU_DEVICE
         self.name = name
-        self.slots = max(MIN_SLOTS, min(MAX_CPU_SLOTS, threads))
+        # The model's memory estimate allows for this many tokens, so a longer context means fewer slots.
+        affordable_slots = MAX_CPU_SLOTS * MAX_CONTEXT_TOKENS // context_length
+        self.slots = max(MIN_SLOTS, min(MAX_CPU_SLOTS, threads, affordable_slots))
         self.prefix_caches = self.slots
         self._max_prompt_tokens = context_length - answer_budget(context_length)
         api_key = secrets.token_urlsafe()

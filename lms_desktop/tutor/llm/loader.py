@@ -11,7 +11,7 @@ from lms_desktop.errors import translatable
 from lms_desktop.i18n import N_
 from lms_desktop.system.gpu import gpu_memory
 from lms_desktop.tutor.llm import model_store
-from lms_desktop.tutor.llm.backend import MAX_CONTEXT_TOKENS, Backend
+from lms_desktop.tutor.llm.backend import DIALOGUE_CONTEXT_TOKENS, MAX_CONTEXT_TOKENS, Backend
 from lms_desktop.tutor.llm.model_store import ModelError
 from lms_desktop.tutor.llm.transformers_backend import load_on_best_device
 
@@ -99,7 +99,8 @@ def load_model(folder: Path, memory_limit: int = 0) -> Backend:
     free = psutil.virtual_memory().available
     free = min(memory_limit, free) if memory_limit else free
     model_store.check_memory(info, free)
-    context_length = min(info.context_length, MAX_CONTEXT_TOKENS)
+    wanted_tokens = DIALOGUE_CONTEXT_TOKENS if model_store.holds_conversations(folder) else MAX_CONTEXT_TOKENS
+    context_length = min(info.context_length, wanted_tokens)
     try:
         if info.is_gguf:
             cache_bytes = prompt_cache_bytes(psutil.virtual_memory().total, free - info.memory_bytes)

@@ -281,6 +281,7 @@ def take_inventory(tutor_dir: Path, extra: Sequence[ModelOption] = ()) -> ModelI
         memory,
         gpu_bytes,
         shutil.disk_usage(existing).free,
+        model_store.holds_conversations(active),
     )
 
 
@@ -356,6 +357,8 @@ def run_job(folder: str, action: str, source: str) -> int:
                 model_store.activate_model(tutor_dir, source or None)
             case ModelAction.REMOVE:
                 model_store.remove_model(tutor_dir, source)
+            case ModelAction.CONVERSATIONS_ON | ModelAction.CONVERSATIONS_OFF:
+                model_store.set_conversations(tutor_dir, enabled=action == ModelAction.CONVERSATIONS_ON)
         _report(take_inventory(tutor_dir, extra))
     except (ModelError, OSError) as error:
         _report(ModelJobFailed(as_text(error)))

@@ -30,6 +30,8 @@ CHECKSUM_FILE: Final = "SHA256SUMS"
 GGUF_FILE: Final = "model.gguf"
 """The name of a GGUF model's only file in the store."""
 ACTIVE_FILE: Final = "active"
+CONVERSATIONS_FILE: Final = ".conversations"
+"""Exists beside `ACTIVE_FILE` while the selected model may hold conversations."""
 ENDPOINT_FILE: Final = "endpoint.json"
 """Used in place of a model name to select a model server (see `remote.EndpointConfig`)."""
 MAX_NAME_LENGTH: Final = 64
@@ -325,15 +327,38 @@ def active_model_path(tutor_dir: Path) -> Path | None:
 def activate_model(tutor_dir: Path, name: str | None) -> None:
     """Select the model that the tutor loads at its next start, or extractive mode if `name` is None.
 
+    This turns conversations off, because the administrator allowed them for one particular model.
+
     Raises:
         ModelError: The model is not installed.
     """
     if name is not None and name not in (*list_models(tutor_dir), ENDPOINT_FILE):
         raise _not_installed_error(name, tutor_dir)
     models = models_folder(tutor_dir)
+    filesystem.remove(models / CONVERSATIONS_FILE, missing_ok=True)
     temporary = models / f".{ACTIVE_FILE}"
     temporary.write_text(f"{name or ''}\n", encoding="utf-8")
     filesystem.replace(temporary, models / ACTIVE_FILE)
+
+
+def holds_conversations(model: Path | None) -> bool:
+    """Return whether **Hold conversations** is on for `model`, the result of `active_model_path`."""
+    return model is not None and (model.parent / CONVERSATIONS_FILE).exists()
+
+
+def set_conversations(tutor_dir: Path, *, enabled: bool) -> None:
+    """Turn **Hold conversations** on or off for the selected model.
+
+    Raises:
+        ModelError: It is to be turned on, but no language model is selected.
+    """
+    marker = models_folder(tutor_dir) / CONVERSATIONS_FILE
+    if not enabled:
+        filesystem.remove(marker, missing_ok=True)
+    elif active_model_path(tutor_dir) is None:
+        raise ModelError(translatable("Conversations need a language model. Select one first."))
+    else:
+        marker.touch()
 
 
 def remove_model(tutor_dir: Path, name: str) -> None:

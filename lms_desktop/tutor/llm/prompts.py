@@ -14,10 +14,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from lms_desktop.i18n import english_language_name
 from lms_desktop.protocol.tutor import AuthorisedQuestion, RelevanceReason
-from lms_desktop.trust.tutor_messages import QuotedPassage, StudyKind
-from lms_desktop.tutor.llm.answer_filter import CONTEXT_LABEL, QUESTION_LABEL
+from lms_desktop.trust.tutor_messages import DialogueTurn, QuotedPassage, StudyKind, find_dispensable_turn
+from lms_desktop.tutor.llm.answer_filter import CONTEXT_LABEL, QUESTION_LABEL, STUDENT_LABEL
 from lms_desktop.tutor.llm.backend import Prompt
 from lms_desktop.tutor.retrieval.text_analysis import detect_language
 
@@ -48,6 +50,14 @@ _EXAMPLES: Final = (
         "why did wages go up",
         "Wages went up because there were too few workers after the plague.",
     ),
+)
+DIALOGUE_PROMPT: Final = (
+    "You are a patient school tutor. Teach only from the course text, in the student's language, in a few "
+    "short sentences. When the student asks something, explain it, and then ask one short question that "
+    "checks their understanding. When the student replies, compare the reply with the course text. If it is "
+    "right, say so, and ask one slightly harder question. If it is wrong or incomplete, say so kindly, and "
+    "give a hint instead of the answer. After two wrong replies, explain the answer. If the course text does "
+    "not cover a message, say so, and suggest asking the instructor. Never do the student's assignment."
 )
 _CALCULATE: Final = "Work it out in one or two short steps."
 _CALCULATION: Final = re.compile(
@@ -90,6 +100,7 @@ STUDENT_WORK_LABEL: Final = "What I have so far:"
 MAX_STUDENT_WORK_CHARS: Final = 1_200  # keep the tail, where the student is stuck and errors appear
 
 MAX_PROMPT_CHARS: Final = 8_000  # for servers such as Ollama, which truncate a long prompt silently
+MAX_DIALOGUE_CHARS: Final = 14_000  # the same for a dialogue, about `DIALOGUE_CONTEXT_TOKENS` of English
 MIN_PASSAGE_CHARS: Final = 80  # a passage truncated below this is dropped
 MAX_HISTORY_TURNS: Final = 2
 MAX_HISTORY_CHARS: Final = 400  # per previous question or answer
@@ -110,17 +121,27 @@ class AnswerPlan(NamedTuple):
         rewording: Which of the `REWORDINGS` to use, from 1, or 0 for an ordinary answer. The last source is
             then the quote to reword, which the student has already seen.
         topic: For a rewording, the question that the student asked first.
+        dialogue: For a model that holds conversations, the earlier turns and then this one, which has no
+            `tutor` text yet. Empty for an ordinary answer.
     """
 
     reason: str
     rewording: int = 0
     topic: str = ""
+    dialogue: tuple[DialogueTurn, ...] = ()
+
+    @property
+    def is_feedback(self) -> bool:
+        """Whether the model responds to a later message of a dialogue, which may be a reply."""
+        return len(self.dialogue) > 1
 
 
 def build_prompts(
     request: AuthorisedQuestion, plan: AnswerPlan, sources: Sequence[QuotedPassage], salt: str = ""
 ) -> Iterator[Prompt]:
     """Return ever shorter prompts for a question and its sources. `salt` is the student's `cache_salt`."""
+    if plan.dialogue:
+        return dialogue_prompts(plan.dialogue, salt)
     reason = plan.reason
     quotes = [source.quote for source in (sources[-1:] if plan.rewording else sources)]
     if reason == RelevanceReason.QUESTION_DRAFT:
@@ -212,6 +233,35 @@ def build_chat_messages(
     return _chat(
         SYSTEM_PROMPT, [*examples, (salt + asked, answer), *later], _user_message(question, passages)
     )
+
+
+def dialogue_prompts(dialogue: Sequence[DialogueTurn], salt: str = "") -> Iterator[Prompt]:
+    """Yield ever shorter prompts for the last turn of a dialogue.
+
+    Each turn only extends the previous prompt, so an engine reads just the new message. Shorter prompts lose
+    the oldest turns, and then the lower-ranked passages. The current topic's best passage is always kept.
+    """
+    turns = list(dialogue)
+    while True:
+        messages = [_dialogue_message(turn, "" if index else salt) for index, turn in enumerate(turns)]
+        answers = [_CONTROL_TOKEN.sub(" ", turn.tutor) for turn in turns]
+        earlier = list(zip(messages[:-1], answers, strict=False))
+        text = "".join(f"{message}\n{ANSWER_LABEL} {answer}\n\n" for message, answer in earlier)
+        text += f"{messages[-1]}\n{ANSWER_LABEL}"
+        if len(text) <= MAX_DIALOGUE_CHARS:
+            yield Prompt(_chat(DIALOGUE_PROMPT, earlier, messages[-1]), text)
+        if (index := find_dispensable_turn(turns)) < len(turns) - 1:
+            del turns[index]
+        elif len(turns[0].passages) > 1:
+            turns[0] = replace(turns[0], passages=turns[0].passages[:-1])
+        else:
+            return
+
+
+def _dialogue_message(turn: DialogueTurn, salt: str) -> str:
+    """Put the best passage first, because it is the one that classmates' prompts share."""
+    context = [CONTEXT_LABEL, *(passage.quote for passage in turn.passages)] if turn.passages else []
+    return _CONTROL_TOKEN.sub(" ", "\n\n".join([*context, f"{salt}{STUDENT_LABEL} {turn.student}"]))
 
 
 def _draft_prompt(passage: str) -> Prompt:

@@ -137,7 +137,7 @@ class StudyHelp:
                     self.index, [row for part in parts for row in part.rows], DRAFTS_PER_DOCUMENT
                 )
                 return StudyAnswer(RelevanceReason.QUESTION_DRAFT, points[task.offset : task.offset + 1])
-            case StudyKind.CHECK:
+            case StudyKind.CHECK | StudyKind.SAMPLE_REPLY:
                 return None
 
     def _names_part(self, target: str) -> bool:

@@ -184,15 +184,18 @@ def redact_for_model(request: AuthorisedQuestion, course: IndexedCourse) -> Auth
 
 
 def build_grounding(
-    request: AuthorisedQuestion,
-    course: IndexedCourse,
-    routed: RoutedQuestion,
-    sources: Sequence[QuotedPassage],
+    course: IndexedCourse, sources: Sequence[QuotedPassage], guard: SolutionGuard
 ) -> GroundingChecker:
-    """Return the grounding checker for an answer that is generated from `sources`.
+    """Return the grounding checker for an answer that is generated from `sources`."""
+    cached = source_sentence_vectors(course.index, sources)
+    return GroundingChecker(sources, course.classifier.encoder, cached, guard)
 
-    Its `SolutionGuard` knows the course's assignments and unreleased solutions. If the question is about an
-    assignment's task, the checker treats every sentence that `sources` do not support as a possible solution.
+
+def build_guard(request: AuthorisedQuestion, course: IndexedCourse, routed: RoutedQuestion) -> SolutionGuard:
+    """Return the guard that knows the course's assignments and unreleased solutions.
+
+    If the question is about an assignment's task, the guard treats every sentence that the sources do not
+    support as a possible solution.
     """
     index = course.index
     decision = routed.classification.decision
@@ -212,7 +215,4 @@ def build_grounding(
         or bool(request.assignment and request.attached_text and decision.reason != RelevanceReason.TRACEBACK)
         or float((vectors @ question_vectors.T).max(initial=0.0)) >= PASTED_TASK_THRESHOLD
     )
-    guard = SolutionGuard(is_about_task, bool(request.assignment), vectors)
-    return GroundingChecker(
-        sources, course.classifier.encoder, source_sentence_vectors(index, sources), guard
-    )
+    return SolutionGuard(is_about_task, bool(request.assignment), vectors)

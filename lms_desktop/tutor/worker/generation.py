@@ -20,7 +20,7 @@ from lms_desktop.protocol.tutor import (
 from lms_desktop.tutor.llm import loader
 from lms_desktop.tutor.llm.generation import AnswerGenerator, extractive_updates, ready_report, warm_up
 from lms_desktop.tutor.llm.grounding import GroundingChecker
-from lms_desktop.tutor.llm.model_store import ModelError
+from lms_desktop.tutor.llm.model_store import ModelError, holds_conversations
 from lms_desktop.tutor.llm.prompts import AnswerPlan
 
 HEALTH_CHECK_INTERVAL_S = 0.5
@@ -45,6 +45,8 @@ class GenerationThread(threading.Thread):
         super().__init__(name="generation", daemon=True)
         self._notes = notes
         self._folder = folder
+        self.holds_conversations = holds_conversations(folder)
+        """Whether the administrator has turned on **Hold conversations** for this model."""
         self._report = report
         self._loop = asyncio.SelectorEventLoop()
         self._closing = threading.Event()
@@ -87,9 +89,11 @@ class GenerationThread(threading.Thread):
         with ExitStack() as stack:
             try:
                 backend = stack.enter_context(closing(loader.load_model(self._folder)))
-                generator = AnswerGenerator(backend, self._report)
+                generator = AnswerGenerator(
+                    backend, self._report, holds_conversations=self.holds_conversations
+                )
                 with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
-                    runner.run(warm_up(backend))
+                    runner.run(warm_up(backend, holds_conversations=self.holds_conversations))
                 self._generator = generator
                 ready = ready_report(backend, self._notes)
             except ModelError as error:

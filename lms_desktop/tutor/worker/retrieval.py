@@ -24,7 +24,7 @@ from lms_desktop.protocol.tutor import (
     RelevanceReason,
     SourcesRetrieved,
 )
-from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, extractive_answer
+from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, StudyKind, extractive_answer
 from lms_desktop.tutor.checking.reading import has_words
 from lms_desktop.tutor.checking.requests import WorkScreening, screen_for_work, shows_work
 from lms_desktop.tutor.llm.prompts import AnswerPlan
@@ -43,9 +43,16 @@ from lms_desktop.tutor.task_hints import (
 from lms_desktop.tutor.worker.answers import (
     answer_study_request,
     build_grounding,
+    build_guard,
     plan_answer,
     redact_for_model,
     select_sources,
+)
+from lms_desktop.tutor.worker.dialogue import (
+    DialogueStep,
+    continue_dialogue,
+    open_dialogue,
+    play_sample_reply,
 )
 from lms_desktop.tutor.worker.early_answers import prepare_early_answer
 from lms_desktop.tutor.worker.generation import GenerationThread
@@ -215,6 +222,12 @@ class RetrievalThread(threading.Thread):
     ) -> None:
         """Choose the kind of response that a classified question gets, and give it."""
         request = pending.request
+        if request.study is not None and request.study.kind is StudyKind.SAMPLE_REPLY:
+            self._respond_in_dialogue(pending, play_sample_reply(request.study.offset, course))
+            return
+        if self._holds_conversations and (step := continue_dialogue(request, course)):
+            self._respond_in_dialogue(pending, step)
+            return
         screening = screen_for_work(request, classification.decision.reason, course.classifier)
         if screening.work_check:
             self._respond_to_work(pending, course, classification, screening)
@@ -243,6 +256,21 @@ class RetrievalThread(threading.Thread):
             return
         self._respond_with_sources(pending, course, routed)
 
+    @property
+    def _holds_conversations(self) -> bool:
+        return self._generation is not None and self._generation.holds_conversations
+
+    def _respond_in_dialogue(self, pending: _PendingQuestion, step: DialogueStep) -> None:
+        request = pending.request
+        if self._generation is None:
+            message = translatable("This computer has no language model. Select one first.")
+            self._fail(pending, "interrupted", message, retryable=False)
+            return
+        self._report(QuestionUpdate(request.id, step.decision))
+        self._report(QuestionUpdate(request.id, SourcesRetrieved(tuple(step.grounding.sources))))
+        self._generation.submit(request, step.grounding, pending.deadline, step.plan)
+        self._pending.remove(pending)
+
     def _respond_with_sources(
         self, pending: _PendingQuestion, course: IndexedCourse, routed: RoutedQuestion
     ) -> None:
@@ -264,7 +292,10 @@ class RetrievalThread(threading.Thread):
             return
         self._report(QuestionUpdate(request.id, SourcesRetrieved(sources)))
         if generation is not None and (plan := plan_answer(routed, decision.reason, sources)):
-            grounding = build_grounding(request, course, routed, sources)
+            guard = build_guard(request, course, routed)
+            if self._holds_conversations and not guard.is_about_task:
+                plan = plan._replace(dialogue=open_dialogue(request, course, decision.reason, sources))
+            grounding = build_grounding(course, sources, guard)
             generation.submit(redact_for_model(request, course), grounding, pending.deadline, plan)
             self._pending.remove(pending)
         else:
@@ -322,7 +353,8 @@ class RetrievalThread(threading.Thread):
         )
         if self._generation is not None and is_written and sources and not request.hints_only:
             routed = RoutedQuestion(classification._replace(decision=study.decision))
-            grounding = build_grounding(replace(request, assignment=0), course, routed, sources)
+            guard = build_guard(replace(request, assignment=0), course, routed)
+            grounding = build_grounding(course, sources, guard)
             self._generation.submit(
                 redact_for_model(request, course), grounding, pending.deadline, AnswerPlan(reason)
             )

@@ -153,6 +153,7 @@ DIALOG_TOPICS = {
     "backup_trial": "guides/administrator.md#test-a-backup",
     "stick_backup": "guides/administrator.md#back-up-to-a-usb-stick",
     "models": "guides/administrator.md#set-up-the-tutor",
+    "model_trial": "guides/gpu-host.md#let-the-model-hold-conversations",
     "doctor": "guides/administrator.md#diagnose-a-problem",
     "appoint": "guides/administrator.md#replace-a-lost-administrator",
     "erase_leavers": "guides/administrator.md#erase-leavers",

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QKeyEvent
-from PySide6.QtWidgets import QProgressBar, QWidget
+from PySide6.QtWidgets import QCheckBox, QProgressBar, QWidget
 
 from lms_desktop.client.formatting import format_size
 from lms_desktop.client.machines import language_models as api
@@ -20,6 +20,7 @@ from lms_desktop.protocol.models import (
     ModelOption,
     needs_fallback_consent,
 )
+from lms_desktop.views.machines.model_trial import ModelTrialDialog
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import button, hbox, label, named, relabel, vbox, wrap_layout
 from lms_desktop.views.widgets.composition import LineEdit
@@ -76,6 +77,24 @@ class ModelsDialog(Dialog):
         )
         self._remove = button(_("&Remove ..."), "models.remove", on_click=self._confirm_remove)
         self._test = button(_("Ask a sample &question ..."), "models.test", on_click=lambda: on_test(self))
+        self.conversations = named(
+            QCheckBox(_("&Hold conversations")), "models.conversations", _("Hold conversations")
+        )
+        self.conversations.clicked.connect(self._set_conversations)
+        self._trial = button(
+            _("&Test the tutor ..."), "models.trial", on_click=lambda: ModelTrialDialog(self, context).open()
+        )
+        conversations_hint = _(
+            "The model in use asks questions and gives feedback on students' replies. Nothing checks that "
+            "feedback, and small models accept many wrong answers, so test the model first."
+        )
+        self._conversations_panel = wrap_layout(
+            vbox(
+                hbox(self.conversations, None, self._trial),
+                label(conversations_hint, "small", wrap=True),
+                gap=4,
+            )
+        )
         self.bar = named(QProgressBar(), "models.progress", _("Download progress"))
         self.bar.setTextVisible(False)
         self._activity = label("", "muted", wrap=True)
@@ -88,6 +107,7 @@ class ModelsDialog(Dialog):
             hbox(self._source, self._look_up, stretch=0),
             self._progress,
             hbox(self._test, self._remove, None),
+            self._conversations_panel,
         )
         self._start(ModelAction.LIST)
 
@@ -102,6 +122,9 @@ class ModelsDialog(Dialog):
         """Switch to the selected model, downloading it first if necessary."""
         if (model := self.table.selected_row()) is not None:
             self._start(ModelAction.ACTIVATE if model.installed else ModelAction.DOWNLOAD, model.name)
+
+    def _set_conversations(self, is_on: bool) -> None:
+        self._start(ModelAction.CONVERSATIONS_ON if is_on else ModelAction.CONVERSATIONS_OFF)
 
     def _start(self, action: ModelAction, model: str = "") -> None:
         self.error_banner.set_message("")
@@ -186,6 +209,14 @@ class ModelsDialog(Dialog):
             return _("Installed"), ""
         return (_("Recommended"), "accent") if model.name == self._inventory.recommended else ("", "")
 
+    def _update_conversations(self) -> None:
+        inventory = self._inventory
+        has_model = inventory is not None and bool(inventory.active)
+        self._conversations_panel.setVisible(self._session.supports(ModelAction.CONVERSATIONS_ON))
+        self._conversations_panel.setEnabled(has_model and not self._running)
+        if not self._running:  # a click stays as it is until its job has ended
+            self.conversations.setChecked(inventory is not None and inventory.holds_conversations)
+
     def _update_controls(self) -> None:
         model = self.table.selected_row()
         is_idle = not self._running
@@ -194,6 +225,7 @@ class ModelsDialog(Dialog):
         self._remove.setEnabled(can_change and model.installed and bool(model.name))
         self._look_up.setEnabled(is_idle and bool(self._source.text().strip()))
         self._test.setEnabled(is_idle)
+        self._update_conversations()
         details = "" if model is None else str(model.problem or model.description)
         action = _("&Use model")
         if model is not None and not model.installed and not model.problem:

@@ -45,7 +45,7 @@ def measure(quick: bool) -> Mapping[str, float]:
                     first_tokens.append(cpu_seconds())
                     yield chunk._replace(is_stop=True)
 
-    times = []
+    times: list[float] = []
     with (
         tempfile.TemporaryDirectory(prefix="lms-bench-") as name,
         mock.patch.dict(os.environ, {"LMS_DESKTOP_ENCODER": "onnx"}),
@@ -58,11 +58,15 @@ def measure(quick: bool) -> Mapping[str, float]:
         with closing(standalone.Trial(standalone.load_trial_course(Path(name)), Path(name), model)) as trial:
             trial.build_index(lambda _done, _total: None)
             submit = trial._retrieval.submit
-            trial._retrieval.submit = lambda request: submit(replace(request, student=len(times) + 1))
             for question in (pair[round_] for round_ in range(2) for pair in PAIRS):
                 first_tokens.clear()
                 started = cpu_seconds()
-                trial.ask(TrialQuestion(question, ""))
+                with mock.patch.object(
+                    trial._retrieval,
+                    "submit",
+                    lambda request: submit(replace(request, student=len(times) + 1)),
+                ):
+                    trial.ask(TrialQuestion(question, ""))
                 times.append(first_tokens[0] - started)
                 print(f"{times[-1]:6.2f} s  {question}", flush=True)
             memory = backend.subprocess_memory

@@ -64,6 +64,7 @@ class Harness:
         author: Author | None = None,
         course: int | None = None,
         study: StudyTask | None = None,
+        turns: tuple[bytes, ...] = (),
     ) -> bytes:
         author = author or self.school.alice
         question = TutorQuestion(
@@ -74,6 +75,7 @@ class Harness:
             time_ms=now_ms(),
             text=text,
             study=study,
+            turns=turns,
         ).sign(self.school.cluster_id, author.key)
         self.dispatcher.submit(question.raw, WORKSTATION)
         return question.question_id

@@ -21,6 +21,9 @@ def stub_server(respond: Callable[[bytes], tuple[int, bytes]]) -> Iterator[str]:
             with suppress(ConnectionError):
                 self.wfile.write(body)
 
+        def log_message(self, *_arguments: object) -> None:
+            """Keep requests out of a benchmark's output."""
+
     with HTTPServer(("127.0.0.1", 0), Handler) as stub:
         threading.Thread(target=stub.serve_forever, args=(0.01,), daemon=True).start()
         try:

@@ -118,3 +118,22 @@ def test_loading_without_addon_gives_install_hint(
         loader.load_model(write_model(tmp_path / "mini"))
     with pytest.raises(ModelError, match="tutor add-on is not installed"):
         loader.load_model(gguf_folder)
+
+
+@pytest.mark.parametrize(
+    ("total_gib", "spare_gib", "cache_gib"), [(8, 4, 0.5), (8, 0.5, 0.25), (8, -1, 0), (256, 200, 4)]
+)
+def test_prompt_cache_is_bounded_by_memory(total_gib: int, spare_gib: float, cache_gib: float) -> None:
+    assert loader.prompt_cache_bytes(total_gib << 30, int(spare_gib * 2**30)) == cache_gib * 2**30
+
+
+def test_torch_is_used_only_for_a_gpu_or_a_model_that_needs_it(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, gguf_folder: Path
+) -> None:
+    monkeypatch.setattr(loader, "gpu_memory", lambda: 0)
+    endpoint = tmp_path / model_store.ENDPOINT_FILE
+    endpoint.touch()
+    assert not any(map(loader.is_torch_worthwhile, (None, gguf_folder, endpoint)))
+    assert loader.is_torch_worthwhile(write_model(tmp_path / "mini"))
+    monkeypatch.setattr(loader, "gpu_memory", lambda: 8 << 30)
+    assert loader.is_torch_worthwhile(None)

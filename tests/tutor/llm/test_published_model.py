@@ -1,5 +1,6 @@
 """Published language models are downloaded, imported and run on both engines."""
 
+import asyncio
 import shutil
 from contextlib import closing
 from pathlib import Path
@@ -8,13 +9,17 @@ import pytest
 from filelock import FileLock
 
 from lms_desktop.cli import tutor
-from lms_desktop.protocol.tutor import AnswerFinished, TextDelta
+from lms_desktop.protocol.question_lists import TrialQuestion
+from lms_desktop.protocol.tutor import AnswerFinished, RelevanceReason, TextDelta
 from lms_desktop.resources import resource
-from lms_desktop.trust.tutor_messages import QuotedPassage, has_supported_text
+from lms_desktop.trust.tutor_messages import DialogueTurn, QuotedPassage, has_supported_text
 from lms_desktop.tutor.llm import conversion, download, loader, model_store
 from lms_desktop.tutor.llm.grounding import GroundingChecker
+from lms_desktop.tutor.llm.llama_backend import LlamaBackend
+from lms_desktop.tutor.llm.prompts import cache_salt, dialogue_prompts
 from lms_desktop.tutor.model_catalog import GPT2, SMOLLM2, PinnedFile, PinnedModel
 from lms_desktop.tutor.retrieval.encoder import Encoder
+from lms_desktop.tutor.standalone import Trial, load_trial_course
 from tests.tutor.llm.support import run_generator
 
 pytestmark = pytest.mark.llm
@@ -47,10 +52,8 @@ def download_once(model: PinnedModel, cache: pytest.Cache) -> Path:
     return folder
 
 
-@pytest.mark.parametrize("is_gguf", [True, False], ids=["llama.cpp", "transformers"])
-def test_smollm2_streams_a_supported_answer(
-    cache: pytest.Cache, tmp_path: Path, encoder: Encoder, is_gguf: bool
-) -> None:
+def install_smollm2(cache: pytest.Cache, tmp_path: Path, *, is_gguf: bool) -> Path:
+    """Add the model to the store in `tmp_path`, and return its folder."""
     downloaded = download_once(MODEL, cache)
     source = downloaded
     if is_gguf:
@@ -59,6 +62,14 @@ def test_smollm2_streams_a_supported_answer(
     model_store.add_model(source, tmp_path)
     active = model_store.active_model_path(tmp_path)
     assert active is not None
+    return active
+
+
+@pytest.mark.parametrize("is_gguf", [True, False], ids=["llama.cpp", "transformers"])
+def test_smollm2_streams_a_supported_answer(
+    cache: pytest.Cache, tmp_path: Path, encoder: Encoder, is_gguf: bool
+) -> None:
+    active = install_smollm2(cache, tmp_path, is_gguf=is_gguf)
     evidence = GroundingChecker([QuotedPassage(1, 1, PASSAGE, 900)], encoder, {})
 
     with closing(loader.load_model(active)) as backend:
@@ -71,6 +82,48 @@ def test_smollm2_streams_a_supported_answer(
     assert answer.text == "".join(update.text for update in updates if isinstance(update, TextDelta))
     assert has_supported_text(answer.text, answer.unsupported)
     assert "coral" in answer.text.lower()  # a model this small stays on topic but often misses the cause
+
+
+@pytest.mark.usefixtures("search_models")
+@pytest.mark.parametrize("is_gguf", [True, False], ids=["llama.cpp", "transformers"])
+def test_smollm2_holds_a_conversation(cache: pytest.Cache, tmp_path: Path, is_gguf: bool) -> None:
+    active = install_smollm2(cache, tmp_path, is_gguf=is_gguf)
+    model_store.set_conversations(tmp_path, enabled=True)
+    course = tmp_path / "course"
+    course.mkdir()
+    (course / "Corals.txt").write_text(PASSAGE, "utf-8")
+    messages = ("Why do corals bleach?", "the algae leave", "2 weeks?")
+
+    with closing(Trial(load_trial_course(course), tmp_path, active)) as trial:
+        trial.build_index(lambda _done, _total: None)
+        opening, *replies = (
+            trial.ask(TrialQuestion(*pair)) for pair in zip(messages, ("", *messages), strict=False)
+        )
+
+    assert opening.answer
+    for reply in replies:
+        assert (reply.reason, reply.problem, reply.unsupported) == (RelevanceReason.REPLY, "", ())
+        assert reply.answer
+
+
+def test_llama_cpp_reads_only_what_is_new_after_other_students_have_asked(
+    cache: pytest.Cache, tmp_path: Path
+) -> None:
+    def count_tokens_read(student: int, *dialogue: DialogueTurn) -> int:
+        assert isinstance(backend, LlamaBackend)
+        prompt = next(dialogue_prompts(dialogue, cache_salt(student)))
+        body = backend._server.request_body(prompt) | {"stream": False, "max_tokens": 1}
+        response = asyncio.run(backend._server.fetch("chat/completions", dict, body))
+        return int(response["timings"]["prompt_n"])
+
+    def opening(topic: int, question: str) -> DialogueTurn:
+        return DialogueTurn(question, "What leaves?", (QuotedPassage(1, 1, f"{topic}. {PASSAGE * 4}", 0),))
+
+    with closing(loader.load_model(install_smollm2(cache, tmp_path, is_gguf=True))) as backend:
+        topics = range(backend.slots + 2)
+        assert min(count_tokens_read(topic, opening(topic, "Why?")) for topic in topics) > 150
+        assert count_tokens_read(9, opening(0, "How come?")) < 30, "a classmate's passage"
+        assert count_tokens_read(1, opening(1, "Why?"), DialogueTurn("algae", "")) < 30, "her own dialogue"
 
 
 def test_gpt2_visibly_answers(

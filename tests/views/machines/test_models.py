@@ -12,7 +12,9 @@ from lms_desktop.client.errors import ClientError
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
 from lms_desktop.protocol.local import CancelModelJob, GetModelState, ModelState, StartModelJob
 from lms_desktop.protocol.models import ModelAction
+from lms_desktop.protocol.sample_replies import load_sample_replies
 from lms_desktop.tutor.llm import model_store
+from tests.support.tutor.scripted_model import scripted_model
 from tests.tutor.gguf_files import write_gguf
 from tests.tutor.hub import REPOSITORY, Mirror, offer_only_the_original, serve
 from tests.views.accessibility import find_label_problems
@@ -128,3 +130,42 @@ def test_administrator_is_asked_before_the_larger_original_is_downloaded(
 
     ines.press("models.fallback_ask.ok")
     ines.wait_until(lambda: hub.requests == [("model.safetensors", "")])
+
+
+@pytest.mark.real_subprocesses
+@pytest.mark.usefixtures("tutor_host")
+def test_administrator_tests_the_model_and_lets_it_hold_conversations(
+    school: DemoSchool, open_app: Callable[..., Actor]
+) -> None:
+    tutor_dir = school.nodes[0].data / "tutor"
+    ines = open_app("A").sign_in("ines")
+    with scripted_model() as model:
+        path = model.activate(tutor_dir, holds_conversations=False)
+        model.answer = "Yes, that is right."
+        ines.press("nav.machines")
+        ines.press("machines.models", settle=False)
+        dialog = ines.dialog("models")
+        ines.wait_until(dialog.conversations.isEnabled)
+        assert not dialog.conversations.isChecked()
+
+        ines.press("models.trial", settle=False)
+        trial = ines.dialog("model_trial")
+        assert not find_label_problems(trial)
+        ines.press("model_trial.ok", settle=False)
+        ines.run.until(lambda: "40 of 40" in ines.visible_text(trial), timeout_s=180)
+        assert {row.feedback for row in trial.table.rows.rows} == {model.answer}
+        assert [prompt.rpartition("Student: ")[2] for prompt in model.prompts] == [
+            sample.reply for sample in load_sample_replies()
+        ]
+        ines.press("model_trial.cancel", settle=False)
+
+    dialog.conversations.click()
+    ines.wait_until(dialog.conversations.isEnabled)
+    assert dialog.conversations.isChecked()
+    assert model_store.holds_conversations(path)
+
+    dialog.table.select("")
+    ines.press("models.ok", settle=False)
+    ines.wait_until(ines.find("models.test").isEnabled)
+    assert not dialog.conversations.isChecked(), "the option belongs to the model that was tested"
+    assert not dialog.conversations.isEnabled()

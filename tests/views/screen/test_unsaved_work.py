@@ -62,6 +62,7 @@ WITHOUT_AUTOSAVE = {
     "ResetPassphrasesDialog": "chooses whose access ends, which must be decided each time",
     "ForgottenPassphraseDialog": "credentials",
     "ModelsDialog": "a search field",
+    "ModelTrialDialog": "read-only",
     "OfferGradesDialog": "chooses who may read grades, which must be decided each time",
     "WithdrawCardsDialog": "one choice from a list of reasons",
     "RunDialog": "input for a running program",
