@@ -314,6 +314,11 @@ class NodeStatus(Extensible):
         return f"{self.quorum_shortfall.message} {advice}"
 
     @property
+    def is_alone(self) -> bool:
+        """Whether this machine keeps its disk and too few others are on, so it need not stay on to sync."""
+        return self.quorum_shortfall is not None and not self.guest
+
+    @property
     def may_need_repair(self) -> bool:
         """Whether there is no quorum, or an alarm that does not go away by itself or that is about files."""
         return (

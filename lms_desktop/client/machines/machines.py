@@ -417,6 +417,9 @@ def check_machine_shutdown(machine: MachineInfo, overview: MachinesOverview) -> 
     """
     if not machine.online:
         return MachineShutdownCheck(None, "")
+    if _keeps_unsynced_work(machine, overview):
+        # Not "Yes", for which people wait before they delete a computer's data.
+        return MachineShutdownCheck(True, _("Can be off, not synced yet"))
     if machine.unsynced:
         return MachineShutdownCheck(
             False, _("No: {items}").format(items=_describe_unsynced(machine.unsynced))
@@ -434,6 +437,12 @@ def check_machine_shutdown(machine: MachineInfo, overview: MachinesOverview) -> 
     if machine.storage_node:
         return MachineShutdownCheck(True, _("Yes, one at a time"))
     return MachineShutdownCheck(True, _("Yes"))
+
+
+def _keeps_unsynced_work(machine: MachineInfo, overview: MachinesOverview) -> bool:
+    """Return whether this is the local machine, with work that has to wait until the others are on again."""
+    is_waiting = machine.is_local and machine.unsynced > 0 and overview.status.is_alone
+    return is_waiting and not _holds_lost_entries(machine, overview)
 
 
 def _has_all_files_without(overview: MachinesOverview, machine: MachineInfo) -> bool:
@@ -460,7 +469,8 @@ def format_removal_warning(machine: MachineInfo) -> str:
 
 def check_lab_shutdown(overview: MachinesOverview) -> LabShutdownCheck:
     """Check whether all machines can be shut down together without stranding work."""
-    unsynced = [item for item in overview.members if item.unsynced]
+    kept = [item for item in overview.members if _keeps_unsynced_work(item, overview)]
+    unsynced = [item for item in overview.members if item.unsynced and item not in kept]
     lines = tuple(
         _("{name} has {items}").format(name=item.name, items=_format_item_count(item.unsynced))
         if item.online
@@ -477,6 +487,9 @@ def check_lab_shutdown(overview: MachinesOverview) -> LabShutdownCheck:
         unseen_note = " " + _("Not seen since this computer started: {names}.").format(names=names)
     if not lines:
         text = _("Yes, for the computers that could be checked.") if unseen else _("Yes, all work is synced.")
+        if kept:
+            text = _("Yes. This computer keeps {items} until it is on again with the others.")
+            text = text.format(items=_format_item_count(kept[0].unsynced))
         return LabShutdownCheck(True, text + unseen_note, (), unseen, stay_on)
     storage_nodes = tuple(item.name for item in overview.machines if item.storage_node and not item.online)
     offline = tuple(item.name for item in unsynced if not item.online and item.name not in storage_nodes)

@@ -63,10 +63,8 @@ def format_role(machine: MachineInfo) -> str:
         return _("Storage (leader)")
     if machine.storage_node and machine.online and not machine.has_all_files:
         return _("Storage (copying)")
-    if machine.role == "voter":
+    if machine.role == "voter" or machine.storage_node:
         return _("Storage")
-    if machine.storage_node:
-        return _("Storage (standby)")
     if machine.guest:
         return _("Guest computer")
     return _("Workstation") if machine.active else _("Removed")

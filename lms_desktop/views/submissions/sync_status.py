@@ -39,7 +39,6 @@ from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.widgets.tasks import TaskScope
-from lms_desktop.views.widgets.unsynced_banner import is_working_alone
 
 POLL_INTERVAL_MS = 1000
 MAX_REJECTED_SHOWN = 3
@@ -329,7 +328,7 @@ class SyncStatusDialog(Dialog):
         self._empty.title.setText(stored_text(copies) if copies else _("All work synced"))
         self._offline_banner.set_message(status.offline_message, "warning")
         self._rejected_banner.set_message(rejected, "danger")
-        is_alone = is_working_alone(status, is_staff=self._session.person.role is not Role.STUDENT)
+        is_alone = status.is_alone and self._session.person.role is not Role.STUDENT
         self._hint.setText(pending_items_hint(items, can_switch_off=is_alone))
         self._table.set_rows(items)
         self._table.fit_to_rows(5)

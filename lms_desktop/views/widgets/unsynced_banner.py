@@ -22,11 +22,6 @@ WARNING_DELAY_MS = 3000
 """Work that syncs within this time causes no warning."""
 
 
-def is_working_alone(status: NodeStatus, *, is_staff: bool) -> bool:
-    """Return whether staff are using a computer that keeps its disk, while too few others are on."""
-    return is_staff and status.quorum_shortfall is not None and not status.guest
-
-
 class EventBridge(QObject):
     """Forwards node events from the connection's thread to the UI thread."""
 
@@ -76,7 +71,7 @@ class UnsyncedWorkBanner(StatusMessage):
         self._update(status)
 
     def _update(self, status: NodeStatus) -> None:
-        if is_working_alone(status, is_staff=self._is_staff) or not status.unsynced:
+        if (self._is_staff and status.is_alone) or not status.unsynced:
             self._delay_timer.stop()
             self.set_message("")
         elif self.text():

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.client.machines.machines import MachinesOverview, check_lab_shutdown, check_machine_shutdown
-from lms_desktop.protocol.local import MachineInfo, NodeStatus
+from lms_desktop.protocol.local import MachineInfo, NodeStatus, QuorumShortfall
 
 STATUS = NodeStatus("learner", 1, 1, 5, 5, b"", b"", 0, True, ())
 
@@ -101,3 +101,14 @@ def test_the_last_online_computer_with_every_file_must_stay_on() -> None:
 def test_the_only_computer_of_a_school_may_be_shut_down() -> None:
     only = replace(machine("PC-01"), role="leader", storage_node=True)
     assert check_machine_shutdown(only, MachinesOverview((only,), (), STATUS)).safe
+
+
+def test_a_computer_that_is_alone_may_be_shut_down_unless_it_would_lose_its_work() -> None:
+    local = replace(machine("PC-01", unsynced=8), is_local=True)
+    alone = replace(STATUS, quorum=False, quorum_shortfall=QuorumShortfall(1, ("PC-02",)))
+    for status, is_safe in ((alone, True), (replace(alone, guest=True), False), (STATUS, False)):
+        overview = MachinesOverview((local,), (), status)
+        assert check_machine_shutdown(local, overview).safe is is_safe
+        assert check_lab_shutdown(overview).safe is is_safe
+    other = replace(local, is_local=False)  # It may be a guest, or be handing its work to this one.
+    assert check_machine_shutdown(other, MachinesOverview((other,), (), alone)).safe is False

@@ -1,9 +1,11 @@
 """Guest machines, which are wiped at boot, join automatically and can submit work."""
 
 import asyncio
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from msgspec import structs
 
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.machines import machines
@@ -135,17 +137,22 @@ async def test_machine_is_flagged_until_its_submission_is_durable(tmp_path: Path
 
         async def is_reported() -> bool:
             row, page = await row_of("C")
-            answer = machines.check_lab_shutdown(page)
-            return row.unsynced == 1 and not answer.safe and set(answer.needed) == {"A", "B"}
+            online = [machine.name for machine in page.machines if machine.online]
+            return row.unsynced == 1 and page.status.is_alone and online == ["C"]
 
         await eventually(is_reported)
         row, page = await row_of("C")
-        assert machines.check_machine_shutdown(row, page).safe is False
+        assert machines.check_machine_shutdown(row, page).text == "Can be off, not synced yet"
+        assert "keeps 1 unsynced item" in machines.check_lab_shutdown(page).text
+        as_guest = replace(page, status=structs.replace(page.status, guest=True))
+        answer = machines.check_lab_shutdown(as_guest)
+        assert not answer.safe
+        assert set(answer.needed) == {"A", "B"}
         for computer in (a, b):
             await classroom.school.restart(computer)
 
         async def can_shut_down() -> bool:
-            return machines.check_lab_shutdown((await row_of("C"))[1]).safe
+            return machines.check_lab_shutdown((await row_of("C"))[1]).text == "Yes, all work is synced."
 
         await eventually(can_shut_down)
         assert (await student.status()).unsynced == 0

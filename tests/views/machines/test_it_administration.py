@@ -327,7 +327,7 @@ def test_spare_storage_computer_is_on_standby_once_it_has_the_files(ines: Actor)
     rows = ines.page.table.rows
     ines.wait_until(lambda: sum(row.has_all_files for row in rows.rows) == 3)
     spare = structs.replace(rows.rows[0], role="learner")
-    assert format_role(spare) == "Storage (standby)"
+    assert format_role(spare) == "Storage"
     assert format_role(structs.replace(spare, has_all_files=False)) == "Storage (copying)"
 
 
