@@ -31,6 +31,7 @@ from lms_desktop.node.storage.segment_files import SEGMENTS_DIR, SegmentDirector
 from lms_desktop.node.storage.segment_format import SEGMENT_SIZE, SegmentCorruptError
 from lms_desktop.node.storage.segments import SegmentStore, TieredLogReader
 from lms_desktop.protocol.consensus import CONFIG_ENTRY_TYPES, Entry
+from lms_desktop.school.courses.courses import IS_CLASS_PAGE_SQL
 from lms_desktop.school.courses.materials import material_manifests
 from lms_desktop.school.people.recovery_kit import backup_kits
 from lms_desktop.school.records import linked_blob_manifests
@@ -57,7 +58,7 @@ MAX_ENTRIES_PER_PART: Final = 4096
 READ_ROWS: Final = 256
 _COUNT_QUERIES: Final = (
     "SELECT count(*) FROM school_people",
-    "SELECT count(*) FROM school_courses",
+    f"SELECT count(*) FROM school_courses c WHERE NOT {IS_CLASS_PAGE_SQL}",
     "SELECT count(*) FROM school_assignments",
     "SELECT count(*) FROM school_submissions",
 )

@@ -867,6 +867,12 @@ class StaffWrappedKeyRow(Row):
     ciphertext: bytes
 
 
+IS_CLASS_PAGE_SQL = """(c.course IN school_class_pages
+    AND NOT EXISTS (SELECT 1 FROM school_materials m WHERE m.course = c.course)
+    AND NOT EXISTS (SELECT 1 FROM school_assignments a WHERE a.course = c.course)
+    AND NOT EXISTS (SELECT 1 FROM school_records d
+        WHERE d.course = c.course AND d.type IN ('manual-column', 'question-batch')))"""
+"""The condition for `CourseRow.is_class_page`, on the row `c` of `school_courses`."""
 _COURSES = f"""
 SELECT c.*, r.content, (SELECT locale FROM school_settings) AS school_locale,
     coalesce((SELECT y.name FROM school_course_years o JOIN school_years y ON y.id = o.year
@@ -880,11 +886,7 @@ SELECT c.*, r.content, (SELECT locale FROM school_settings) AS school_locale,
         WHERE s.course = c.course AND s.person = :person AND s."group" <> 0) AS is_assistant,
     EXISTS (SELECT 1 FROM school_enrolments e
         WHERE e.course = c.course AND e.student = :person AND e.active) AS is_student,
-    c.course IN school_class_pages
-        AND NOT EXISTS (SELECT 1 FROM school_materials m WHERE m.course = c.course)
-        AND NOT EXISTS (SELECT 1 FROM school_assignments a WHERE a.course = c.course)
-        AND NOT EXISTS (SELECT 1 FROM school_records d
-            WHERE d.course = c.course AND d.type IN ('manual-column', 'question-batch')) AS is_class_page,
+    {IS_CLASS_PAGE_SQL} AS is_class_page,
     EXISTS (SELECT 1 FROM school_keeper_roles k
         WHERE k.course = c.course AND k.keeper = :person) AS is_keeper,
     (SELECT count(*) FROM school_enrolments e WHERE e.course = c.course AND e.active) AS students,

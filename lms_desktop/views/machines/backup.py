@@ -20,17 +20,20 @@ from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
+    ElidedLabel,
     ScrollPage,
     button,
     hbox,
     label,
     named,
+    reveal_link,
     vbox,
     wrap_layout,
 )
 from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import choose_folder, form_field
 from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.notice_area import ContentWithNotices
 from lms_desktop.views.widgets.number_fields import SpinBox
 from lms_desktop.views.widgets.tables import Column, Table
@@ -40,9 +43,8 @@ PROGRESS_STEPS = 1000
 
 
 def format_backup_contents(contents: BackupContents) -> str:
-    """Return a backup's contents as a phrase, such as "120 entries, 30 people, 2 courses, ..."."""
+    """Return a backup's contents as a phrase, such as "30 people, 2 courses, ..."."""
     parts = (
-        ngettext("{n} entry", "{n} entries", contents.entries).format(n=format_integer(contents.entries)),
         ngettext("{n} person", "{n} people", contents.people).format(n=format_integer(contents.people)),
         ngettext("{n} course", "{n} courses", contents.courses).format(n=format_integer(contents.courses)),
         ngettext("{n} assignment", "{n} assignments", contents.assignments).format(
@@ -56,6 +58,15 @@ def format_backup_contents(contents: BackupContents) -> str:
         *([_("{n} of them missing").format(n=format_integer(contents.missing))] if contents.missing else []),
     )
     return ", ".join(parts)
+
+
+def _describe_risk(state: BackupState) -> str:
+    """Return the one warning about where and how recently the school was backed up, or ""."""
+    overdue = "" if state.failed_ms else api.format_backup_warning(state)  # A failure has its own notice.
+    if state.completed is None or not state.completed.is_on_own_disk:
+        return overdue
+    own_disk = _("The backups are on this computer's own disk, and would be lost with it.")
+    return f"{own_disk} {overdue}".strip()
 
 
 class BackupPage(Page):
@@ -72,7 +83,7 @@ class BackupPage(Page):
         )
         self._failure = Banner("", "danger", self._new_drive)
         self._incomplete = Banner("", "warning")
-        self._last = label("", wrap=True)
+        self._last = label("", "strong", wrap=True)
         self._contents = label("", "muted", wrap=True)
         self.folder = named(LineEdit(), "backup.folder", _("Backup folder"))
         self.folder.setMaxLength(1000)
@@ -103,9 +114,6 @@ class BackupPage(Page):
             vbox(self._progress_label, hbox(self._bar, self._cancel, stretch=0), gap=4)
         )
         self._progress.hide()
-        self._verify_button = button(
-            _("&Verify backup"), "backup.check", icon_name="check-circle", on_click=self._on_verify
-        )
         self._test_button = button(_("T&est this backup ..."), "backup.test", on_click=self._on_test)
         self._verify_result = label("", "muted", wrap=True)
         self._unreachable = Banner("", "danger")
@@ -155,7 +163,6 @@ class BackupPage(Page):
                         key=lambda item, name=name: getattr(item.contents, name),
                     )
                     for title, name, width in (
-                        (_("Entries"), "entries", 85),
                         (_("People"), "people", 95),
                         (_("Courses"), "courses", 85),
                         (_("Submissions"), "submissions", 115),
@@ -187,34 +194,32 @@ class BackupPage(Page):
             kind="primary",
             on_click=lambda: StickBackupDialog(self, context).open(),
         )
-        content = ScrollPage(
-            vbox(label(_("Backups"), "display"), self._last, self._contents, gap=2),
-            hbox(stick, kit, None),
-            Card(
-                label(_("Nightly backups"), "section"),
-                hbox(
-                    form_field(
-                        _("&Folder or share"),
-                        self.folder,
-                        _(
-                            "Use a network share or a drive that stays connected. Backups are "
-                            "encrypted and can only be opened with the school's recovery key."
-                        ),
-                    ),
-                    choose,
-                    stretch=0,
-                ),
+        folder_hint = _(
+            "Use a network share or a drive that stays connected. Backups are encrypted and can only be "
+            "opened with the school's recovery kit."
+        )
+        self._form = wrap_layout(
+            vbox(
+                hbox(form_field(_("&Folder or share"), self.folder, folder_hint), choose, stretch=0),
                 hbox(
                     form_field(_("Each ni&ght at"), self.hour),
                     form_field(_("Backups to &keep"), self.keep),
                     None,
                     gap=24,
                 ),
-                self.elsewhere,
-                hbox(None, self._start_button, self._save),
+                hbox(self.elsewhere, None, self._save),
                 gap=12,
-            ),
-            hbox(label(_("Available backups"), "section"), None, self._verify_button, self._test_button),
+            )
+        )
+        self._schedule = ElidedLabel("", "muted")
+        self._change = reveal_link(_("Edit"), "backup.change", self._form)
+        self._change.setAccessibleName(_("Edit nightly backups"))
+        nightly = vbox(label(_("Nightly backups"), "section"), self._schedule, gap=2)
+        content = ScrollPage(
+            hbox(label(_("Backups"), "display"), FlowLayout(kit, stick), stretch=1),
+            vbox(self._last, self._contents, gap=2),
+            Card(hbox(nightly, self._change, self._start_button, stretch=0), self._form, gap=12),
+            hbox(label(_("Available backups"), "section"), None, self._test_button),
             self._empty_label,
             self.table,
             None,
@@ -257,13 +262,13 @@ class BackupPage(Page):
             self._fill(state)
             if previous is None:
                 self._draft = FormAutosave(self, self.context, "settings")
-                self._draft.restored.connect(
-                    lambda: self._unsaved.set_message(_("Your unsaved changes were restored."))
-                )
+                self._draft.restored.connect(self._on_restored)
+                if state.completed is None or state.failed_ms:
+                    self._show_form()
             else:
                 self._draft.clear()
                 self._unsaved.set_message("")
-        self._warning.set_message("" if state.failed_ms else api.format_backup_warning(state), "warning")
+        self._warning.set_message(_describe_risk(state), "warning")
         self._new_drive.setVisible(state.is_drive_unknown and state.running is None)
         self._failure.set_message(
             _("Backup failed ({when}). {message}").format(
@@ -285,6 +290,15 @@ class BackupPage(Page):
             state.failed_ms,
         ):
             self.tasks.start(self._load_backups(), key="list")
+
+    def _on_restored(self) -> None:
+        self._unsaved.set_message(_("Your unsaved changes were restored."))
+        self._show_form()
+
+    def _show_form(self) -> None:
+        """Unfold the settings, which stay folded while nightly backups are working."""
+        self._form.show()
+        self._change.hide()
 
     def _show_last(self, state: BackupState) -> None:
         latest = state.completed
@@ -311,10 +325,7 @@ class BackupPage(Page):
                 when=format_datetime(latest.contents.last_entry_ms, self.context.zone, now_ms()),
             )
         )
-        warnings = [api.format_missing_files(latest.contents)]
-        if latest.is_on_own_disk:
-            warnings.append(_("The backups are on this computer's own disk, and would be lost with it."))
-        self._incomplete.set_message(" ".join(filter(None, warnings)), "warning")
+        self._incomplete.set_message(api.format_missing_files(latest.contents), "warning")
 
     def _show_running(self, running: BackupProgress | None) -> None:
         self._progress.setVisible(running is not None)
@@ -337,8 +348,9 @@ class BackupPage(Page):
             backups = ()
         self.table.set_rows(backups)
         self.table.fit_to_rows(10)
+        if backups and self.table.selected_row() is None:
+            self.table.select(max(backups, key=lambda item: item.created_ms).name)
         self.table.setVisible(bool(backups))
-        self._verify_button.setVisible(bool(backups))
         self._test_button.setVisible(bool(backups))
         self._empty_label.setVisible(not backups and self._unreachable.isHidden())
         self._on_selected(self.table.selected_row())
@@ -348,6 +360,10 @@ class BackupPage(Page):
         self.hour.setCurrentIndex(state.hour)
         self.keep.setValue(state.keep)
         self.elsewhere.setChecked(state.elsewhere)
+        schedule = _("Every night at {time}, to {folder}").format(
+            time=self.hour.currentText(), folder=state.folder
+        )
+        self._schedule.set_full_text(schedule if state.folder else "")
 
     def _choose(self) -> None:
         choose_folder(self, _("Choose a backup folder"), self._set_folder)
@@ -358,13 +374,14 @@ class BackupPage(Page):
 
     def _on_selected(self, backup: BackupInfo | None) -> None:
         idle = self._state is not None and self._state.running is None
-        self._verify_button.setEnabled(backup is not None and idle)
         self._test_button.setEnabled(backup is not None and idle)
 
     def _on_test(self) -> None:
         backup = self.table.selected_row()
         if backup is not None and self._state is not None:
-            BackupTrialDialog(self, self.context, Path(self._state.folder), backup.name).open()
+            dialog = BackupTrialDialog(self, self.context, Path(self._state.folder), backup.name)
+            dialog.offer_check_without_kit(lambda: self._verify(backup))
+            dialog.open()
 
     def _on_save(self) -> None:
         folder = self.folder.text().strip()
@@ -409,13 +426,9 @@ class BackupPage(Page):
 
         self.tasks.start(work(), key="cancel", busy=self._cancel)
 
-    def _on_verify(self) -> None:
-        backup = self.table.selected_row()
-        if backup is None:
-            return
-
+    def _verify(self, backup: BackupInfo) -> None:
         async def work() -> None:
             await api.verify_backup(self.session, name=backup.name)
             await self.load()
 
-        self.tasks.start(work(), key="check", busy=self._verify_button)
+        self.tasks.start(work(), key="check")

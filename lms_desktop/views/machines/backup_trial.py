@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from pathlib import Path
 
 from PySide6.QtWidgets import QLineEdit, QWidget
@@ -11,7 +12,7 @@ from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.machines.backup_trial import PROBLEMS_ADVICE, TrialReport, try_backup
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, label, named, relabel
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, was_suspended
 from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.fields import RecoveryKeyEdit
@@ -40,9 +41,20 @@ class BackupTrialDialog(Dialog):
             "The backup is restored into a temporary folder, which is then deleted. The school and the "
             "backup are not changed."
         )
-        self.add(label(text, wrap=True), form_field(_("&Recovery key"), self._key))
+        self.add(label(text, wrap=True), form_field(_("Key from the &recovery kit"), self._key))
         self.add_status(self._result, self._problems)
         self.finished.connect(self._on_finished)
+
+    def offer_check_without_kit(self, check: Callable[[], None]) -> None:
+        """Add a link that closes the dialog and calls `check`, for an administrator who lacks the key."""
+        link = button(
+            _("No kit at hand? Only check that the drive can be read"),
+            "backup_trial.without_kit",
+            kind="link",
+            on_click=self.reject,
+        )
+        link.clicked.connect(lambda: check())
+        self.add(hbox(link, None))
 
     def submit(self) -> None:
         if self._trial is None:

@@ -183,6 +183,23 @@ def more_button(object_name: str, details: QWidget) -> QPushButton:
     return widget
 
 
+def reveal_link(text: str, object_name: str, details: QWidget) -> QPushButton:
+    """Hide `details`, and return a link that gives way to them. For options that few people need."""
+
+    def reveal() -> None:
+        details.show()
+        controls = (details, *details.findChildren(QWidget))
+        focusable = [control for control in controls if control.focusPolicy() & Qt.FocusPolicy.TabFocus]
+        if focusable:
+            focusable[0].setFocus()
+        link.hide()
+
+    details.hide()
+    link = button(text, object_name, kind="link", on_click=reveal)
+    link.setSizePolicy(QSizePolicy.Policy.Maximum, QSizePolicy.Policy.Fixed)
+    return link
+
+
 def icon_button(
     icon_name: str, object_name: str, accessible_name: str, on_click: Callable[[], Any] | None = None
 ) -> QPushButton:

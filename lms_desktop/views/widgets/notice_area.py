@@ -26,6 +26,7 @@ from lms_desktop.views.widgets.common import (
 
 MAX_NOTICE_SHARE = 0.4  # of the height
 MAX_UNFOLDED = 2  # notices; critical ones and errors are shown even beyond this number
+SHORT_HEIGHT = 500  # pixels; a shorter page has room for only one notice
 CRITICAL_PROPERTY = "critical"
 _NOTICE_EVENTS = (QEvent.Type.ShowToParent, QEvent.Type.HideToParent, QEvent.Type.DynamicPropertyChange)
 
@@ -118,11 +119,12 @@ class ContentWithNotices(QWidget):
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         super().resizeEvent(event)
-        self._fit()
+        self._arrange()
 
     def _arrange(self) -> None:
         active = sorted((slot for slot in self._slots if slot.is_active), key=lambda slot: slot.priority)
-        foldable = [slot for slot in active[MAX_UNFOLDED:] if slot.priority >= _Priority.WARNING]
+        room = 1 if self.height() < SHORT_HEIGHT else MAX_UNFOLDED
+        foldable = [slot for slot in active[room:] if slot.priority >= _Priority.WARNING]
         is_expanded = self._more.isChecked()
         for position, slot in enumerate(active):
             if self._notices.indexOf(slot) != position:

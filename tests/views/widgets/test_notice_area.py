@@ -57,6 +57,12 @@ def test_folded_notice_appears_when_an_earlier_one_is_resolved(show_page: ShowPa
     assert not page.findChild(QWidget, "notices.more").isVisible()
 
 
+def test_short_page_shows_one_warning(show_page: ShowPage, run: Runner) -> None:
+    page = show_page(Banner("First", "warning"), Banner("Second", "warning"))
+    page.resize(800, 400)
+    assert shown_notices(page, run) == ["First"]
+
+
 def test_notice_moves_up_when_it_becomes_an_error(show_page: ShowPage, run: Runner) -> None:
     last = Banner("Checking")
     page = show_page(Banner("First"), Banner("Second"), last)
