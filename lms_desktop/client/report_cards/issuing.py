@@ -459,10 +459,20 @@ async def issue_reports(session: Session, sheet: TermSheet, lines: Sequence[Term
     return await _send_reports(session, sheet, list(zip(lines, reports, strict=True)))
 
 
+async def require_can_issue(session: Session, sheet: TermSheet) -> None:
+    """Check what would stop every grade of `sheet` from being issued, before the user is asked to confirm.
+
+    Raises:
+        InvalidInputError: Changes to the course's marks are waiting to sync.
+        SchoolOfflineError: There is no quorum.
+    """
+    await require_synced(session, [sheet.course.course], needs_quorum=True)
+
+
 @reads_committed
 async def _require_current(session: Session, sheet: TermSheet, lines: Sequence[TermLine]) -> None:
     """Catch up with the school, and refuse unless `sheet` still shows its figures."""
-    await require_synced(session, [sheet.course.course], needs_quorum=True)
+    await require_can_issue(session, sheet)
     if not sheet.is_closed and sheet.term.id in await load_closed_terms(session):
         return  # The ledger will reject the reports, and say that the term is closed.
     current = await load_figures(session, course=sheet.course.course, term=sheet.term)

@@ -46,6 +46,7 @@ from lms_desktop.views.report_cards.editing import (
     SHORTCUT_HELP,
     ReportCommentEditor,
     ReportTermChoice,
+    TermContent,
     install_entry_keys,
 )
 from lms_desktop.views.report_cards.school_dialogs import CloseTermDialog
@@ -115,7 +116,8 @@ class ReportCardsPage(Page):
         self._missing = Banner("", "warning", subjects)
         header = hbox(self._term, None, self._build_actions())
         body = hbox(vbox(self.table, self._missing, stretch=0), self._build_side(), gap=16)
-        self.set_content(wrap_layout(vbox(header, body, margins=(0, 8, 0, 12), stretch=1)))
+        self._body = TermContent(self, wrap_layout(vbox(header, body, margins=(0, 8, 0, 12), stretch=1)))
+        self.set_content(self._body)
         install_entry_keys(self, self.table, self._editor)
 
     def _build_actions(self) -> FlowLayout:
@@ -201,8 +203,12 @@ class ReportCardsPage(Page):
         return self._sheet
 
     async def load(self) -> None:
+        terms = await load_report_terms(self.session, self._course)
+        self._body.set_has_terms(bool(terms))
+        if not terms:
+            return
         preferred = self._linked_term_id or await class_cards.find_last_term(self.session, self._course)
-        term = self._term.show_terms(await load_report_terms(self.session, self._course), preferred)
+        term = self._term.show_terms(terms, preferred)
         comments = self._sheet.comments if self._sheet and self._sheet.term.id == term.id else None
         sheet = await class_cards.load_card_sheet(
             self.session, course=self._course, term=term, comments=comments

@@ -10,21 +10,31 @@ from PySide6.QtGui import QTextCursor
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
-from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.feedback.comment_bank import Comment
 from lms_desktop.client.report_cards.drafts import DraftStore, ReportText, RivalText
 from lms_desktop.client.report_cards.figures import term_to_report
+from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.report_cards.term_reports import MAX_COMMENT_LENGTH
 from lms_desktop.views.grading.comment_bank import CommentBankDialog
 from lms_desktop.views.screen.autosave import autosave_notice
-from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Card, button, hbox, label, set_visible, shortcut, vbox
+from lms_desktop.views.screen.page import Page, PageContext
+from lms_desktop.views.widgets.common import (
+    Card,
+    EmptyState,
+    button,
+    hbox,
+    label,
+    set_visible,
+    shortcut,
+    vbox,
+)
 from lms_desktop.views.widgets.dialogs import form_field, text_edit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.tables import Table
+from lms_desktop.views.years.calendar_dialog import open_calendar
 
 SAVE_DELAY_MS = 15_000
 """The time from the first keystroke until a comment is saved. Leaving the student or page saves at once."""
@@ -44,11 +54,7 @@ class ReportTermChoice(DropDown):
         self._zone = zone
 
     def show_terms(self, terms: Sequence[SchoolTerm], preferred: int | None = None) -> SchoolTerm:
-        """List the terms and return the chosen one. Raises `InvalidInputError` if there are none."""
-        if not terms:
-            raise InvalidInputError(
-                _("The school has no terms yet."), hint=_("Ask an administrator to define them.")
-            )
+        """List the terms, of which there must be at least one, and return the chosen one."""
         wanted = self.currentData() or str(preferred)
         matches = [term for term in terms if str(term.id) == wanted]
         chosen = matches[0] if matches else term_to_report(terms, now_ms(), self._zone)
@@ -59,6 +65,32 @@ class ReportTermChoice(DropDown):
                 self.addItem(text, key)
         self.setCurrentIndex(terms.index(chosen))
         return chosen
+
+
+class TermContent(QWidget):
+    """Shows a page's `content`, or says what to do while the school has no terms."""
+
+    def __init__(self, page: Page, content: QWidget) -> None:
+        super().__init__()
+        self._content = content
+        message = _("Ask an administrator to define them.")
+        action = None
+        if page.session.person.role is Role.ADMINISTRATOR:
+            message = _("Term grades and report cards need the dates of your terms.")
+            action = button(
+                _("Set up &terms"),
+                "terms.set_up",
+                kind="primary",
+                on_click=lambda: page.tasks.start(open_calendar(page, page.context), key="calendar"),
+            )
+        self._no_terms = EmptyState("calendar", _("The school has no terms yet."), message, action)
+        self._no_terms.hide()
+        self.setLayout(vbox(content, self._no_terms))
+
+    def set_has_terms(self, has_terms: bool) -> None:
+        """Show the content if there are terms, and otherwise the advice."""
+        self._content.setVisible(has_terms)
+        self._no_terms.setVisible(not has_terms)
 
 
 class ReportCommentEditor(QWidget):

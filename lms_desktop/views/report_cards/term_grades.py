@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Sequence
 from functools import partial
 
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QProgressBar, QWidget
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
@@ -33,6 +33,7 @@ from lms_desktop.views.report_cards.editing import (
     SHORTCUT_HELP,
     ReportCommentEditor,
     ReportTermChoice,
+    TermContent,
     install_entry_keys,
 )
 from lms_desktop.views.report_cards.subject_dialogs import CoefficientDialog, CorrectGradeDialog
@@ -47,7 +48,9 @@ from lms_desktop.views.widgets.common import (
     label,
     list_row,
     menu_button,
+    named,
     pill,
+    restyle,
     set_visible,
     vbox,
     wrap_layout,
@@ -55,13 +58,12 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.lists import LazyList, ListCard
-from lms_desktop.views.widgets.notice_area import ContentWithNotices
+from lms_desktop.views.widgets.notice_area import ContentWithNotices, critical
 from lms_desktop.views.widgets.tables import Column, Table
 
 SIDE_WIDTH = 400
 ISSUE_DIALOG_WIDTH = 640
 _STATES = {
-    IssueState.NOT_ISSUED: (N_("Not issued"), ""),
     IssueState.ISSUED: (N_("Up to date"), "success"),
     IssueState.OUT_OF_DATE: (N_("Out of date"), "warning"),
     IssueState.CONFLICT: (N_("Conflict"), "danger"),
@@ -127,7 +129,7 @@ class TermGradesPage(Page):
             "term_grades.more",
             _("&Selected"),
             [
-                ("issue", "send", _("&Issue ..."), lambda: self._confirm_issue(self.table.selected_rows())),
+                ("issue", "send", _("&Issue ..."), lambda: self._start_issue(self.table.selected_rows())),
                 ("withdraw", "close", _("&Withdraw grade ..."), self._confirm_withdraw),
             ],
         )
@@ -135,9 +137,11 @@ class TermGradesPage(Page):
             _("&Issue all ..."),
             "term_grades.issue",
             kind="primary",
-            on_click=lambda: self._confirm_issue(self.sheet.due_lines()),
+            on_click=lambda: self._start_issue(self.sheet.due_lines()),
         )
-        self._summary = ElidedLabel("", "small")
+        self._summary = label("", "muted")
+        self._progress = named(QProgressBar(), "term_grades.progress", _("Issued grades"))
+        self._progress.setTextVisible(False)
         self._warnings = Banner("", "warning")
         titles = vbox(label(_("Term grades"), "title"), self._subtitle, gap=2)
         self._coefficient = button(
@@ -151,9 +155,11 @@ class TermGradesPage(Page):
             FlowLayout(self._term, self._coefficient, self._more, self._correct, self._issue),
             stretch=1,
         )
-        body = hbox(vbox(self.table, self._summary, stretch=0), self._build_side(), gap=16)
+        progress = hbox(self._summary, self._progress, gap=12, stretch=1)
+        body = hbox(vbox(progress, self.table, stretch=1), self._build_side(), gap=16)
         content = wrap_layout(vbox(header, body, margins=(24, 12, 24, 8), stretch=1))
-        self.set_content(ContentWithNotices(content, self._warnings))
+        self._body = TermContent(self, ContentWithNotices(content, critical(self._warnings)))
+        self.set_content(self._body)
         install_entry_keys(self, self.table, self._editor)
 
     def _build_side(self) -> ScrollPage:
@@ -164,6 +170,7 @@ class TermGradesPage(Page):
         self._editor.edited.connect(self._show_edits)
         self._editor.saved.connect(self._show_edits)
         self._override.returnPressed.connect(self._editor.field.setFocus)
+        self._editor.field.setPlaceholderText(_("Ctrl+Enter goes to the next student"))
         self._calculated = ElidedLabel("", "small")
         self._figures = label("", wrap=True)
         self._recipient = label("", "muted", wrap=True)
@@ -199,6 +206,9 @@ class TermGradesPage(Page):
 
     async def load(self) -> None:
         terms = await load_report_terms(self.session, self._route.key)
+        self._body.set_has_terms(bool(terms))
+        if not terms:
+            return
         term = self._term.show_terms(terms, self._route.item)
         drafts = self._sheet.drafts if self._sheet and self._sheet.term.id == term.id else None
         self._sheet = await issuing.load_term_sheet(
@@ -243,22 +253,23 @@ class TermGradesPage(Page):
             return _("Later changes"), "warning"
         if state is IssueState.ISSUED and self.sheet.is_closed:
             return _("Corrected") if line.latest and line.latest.reason else _("Closed"), "success"
+        if state is IssueState.NOT_ISSUED:
+            return "", ""
         text, tone = _STATES[state]
         return _(text), tone
 
     def _show_edits(self) -> None:
         self.table.viewport().update()
-        states = Counter(map(self.sheet.state, self.sheet.lines))
-        text = _(
-            "Issued: {issued} of {total} · Out of date: {outdated} · Ctrl+Enter goes to the next student"
-        )
-        self._summary.set_full_text(
-            text.format(
-                issued=sum(line.latest is not None for line in self.sheet.lines),
-                total=len(self.sheet.lines),
-                outdated=states[IssueState.OUT_OF_DATE],
-            )
-        )
+        lines = self.sheet.lines
+        issued = sum(line.latest is not None for line in lines)
+        outdated = sum(self.sheet.state(line) is IssueState.OUT_OF_DATE for line in lines)
+        parts = [_("Issued: {issued} of {total}").format(issued=issued, total=len(lines))]
+        if outdated:
+            parts.append(_("Out of date: {n}").format(n=outdated))
+        self._summary.setText("  ·  ".join(parts))
+        self._progress.setRange(0, max(len(lines), 1))
+        self._progress.setValue(issued)
+        restyle(self._issue, kind="primary" if self.sheet.due_lines() else "")
         self._show_student()
 
     def _show_student(self) -> None:
@@ -278,6 +289,7 @@ class TermGradesPage(Page):
         self._show_grade(line, text.override)
         self._override.setReadOnly(not can_edit)
         self._figures.setText(_describe_figures(sheet, line))
+        self._figures.setVisible(bool(self._figures.text()))
         recipient = sheet.recipients.get(line.tutee.tutor_group)
         self._recipient.setText(_("Goes to {recipient}.").format(recipient=recipient) if recipient else "")
         problems = [sheet.obstacle(line), _describe_replaced(line), *sheet.changes(line)]
@@ -363,8 +375,10 @@ class TermGradesPage(Page):
         dialog.finished.connect(lambda _result: self.refresh())
         dialog.open()
 
-    def _confirm_issue(self, lines: Sequence[TermLine]) -> None:
-        sheet = self.sheet
+    def _start_issue(self, lines: Sequence[TermLine]) -> None:
+        self.tasks.start(self._confirm_issue(self.sheet, lines), key="issue", busy=self._issue)
+
+    async def _confirm_issue(self, sheet: TermSheet, lines: Sequence[TermLine]) -> None:
         ready = [line for line in lines if not sheet.obstacle(line)]
         skipped = _describe_skipped(sheet, lines)
         if not ready:
@@ -374,6 +388,7 @@ class TermGradesPage(Page):
             self.messages.error(InvalidInputError(_("There is nothing to issue."), hint=hint))
             return
         self._editor.save()
+        await issuing.require_can_issue(self.session, sheet)
         groups = Counter(line.tutee.tutor_group for line in ready)
         recipients = [
             ngettext("{n} goes to {recipient}.", "{n} go to {recipient}.", n).format(

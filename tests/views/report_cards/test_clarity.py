@@ -1,8 +1,12 @@
 """What teachers and class teachers are told before a wrong or empty card reaches a parent."""
 
+from unittest.mock import AsyncMock
+
 import pytest
 from PySide6.QtCore import Qt
 
+from lms_desktop.client.batch import offline_error
+from lms_desktop.client.courses import sync_guard
 from lms_desktop.client.courses.course import add_assignment
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.people.people import rename
@@ -11,6 +15,7 @@ from lms_desktop.client.report_cards.own_cards import card_file_name
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType
 from lms_desktop.school.deadlines import HOUR
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.widgets.dialogs import Dialog
 from tests.support.grades.report_cards import release_all
 from tests.views.navigation import go
 from tests.views.report_cards.term_end import TermEnd
@@ -88,3 +93,12 @@ def test_unscanned_exam_is_named_before_issuing_and_opens_for_grading(end: TermE
     omar.press("term_grades.issue")
     omar.press(row)
     omar.wait_for_text("No script yet.")
+
+
+def test_issuing_without_a_quorum_is_refused_before_the_confirmation(end: TermEnd, monkeypatch) -> None:
+    omar = end.omar
+    go(omar, Route("term_grades", end.course))
+    monkeypatch.setattr(sync_guard, "catch_up", AsyncMock(return_value=False))
+    omar.press("term_grades.issue")
+    assert omar.window.messages.history[-1].text == offline_error().message
+    assert omar.window.findChild(Dialog, "issue_grades") is None
