@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine
+from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
-from PySide6.QtWidgets import QGridLayout, QLabel, QPushButton, QTabWidget, QWidget
+from PySide6.QtWidgets import QTabWidget, QWidget
 
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.class_setup.class_teachers import is_records_keeper
@@ -35,12 +37,14 @@ from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.tutor.safety import SafetyCard
 from lms_desktop.views.widgets.common import (
+    Card,
     LayoutItem,
     ScrollPage,
     button,
-    divider,
+    clear_layout,
     hbox,
     label,
+    list_row,
     named,
     shortcut,
     vbox,
@@ -49,11 +53,25 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import check_box, form_field, text_edit
 from lms_desktop.views.widgets.fields import DropDown, time_zone_combo
-from lms_desktop.views.widgets.layouts import MAX_TEXT_WIDTH
+from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.layouts import MAX_TEXT_WIDTH, MasonryLayout
 from lms_desktop.views.widgets.locale_field import LocaleField
 from lms_desktop.views.years.calendar_dialog import open_calendar
 
 IDLE_MINUTES = (2, 5, 10, 15, MAX_IDLE_MINUTES)
+MIN_COLUMN_WIDTH = 340  # pixels
+GENERAL_TAB_WIDTH = 1100  # pixels, for two columns
+
+
+@dataclass(frozen=True, slots=True)
+class _SettingRow:
+    """A setting that has its own dialog, with its current value in words."""
+
+    name: str
+    icon_name: str
+    title: str
+    value: str
+    open_dialog: Callable[[Page, PageContext], Coroutine[Any, Any, None]]
 
 
 class SchoolSettingsPage(Page):
@@ -64,12 +82,12 @@ class SchoolSettingsPage(Page):
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self.tabs = named(QTabWidget(), "school.tabs", _("School settings"))
-        for title, items in (
-            (_("General"), self._build_general_tab()),
-            (_("Sign-in"), self._build_sign_in_tab()),
-            (_("Safety message"), self._build_safety_tab()),
+        for title, items, width in (
+            (_("General"), self._build_general_tab(), GENERAL_TAB_WIDTH),
+            (_("Sign-in"), self._build_sign_in_tab(), MAX_TEXT_WIDTH),
+            (_("Safety message"), self._build_safety_tab(), MAX_TEXT_WIDTH),
         ):
-            self.tabs.addTab(ScrollPage(*items, None, gap=12, padding=12, width=MAX_TEXT_WIDTH), title)
+            self.tabs.addTab(ScrollPage(*items, None, gap=12, padding=12, width=width), title)
         self._show_saved_values()
         form = named(QWidget(), "school", _("School settings"))
         self._save_button = button(
@@ -94,47 +112,36 @@ class SchoolSettingsPage(Page):
         scope = _("For courses that have none of their own. No grade changes until an instructor accepts it.")
         self.language = LocaleField("school.locale", "", hint=scope)
         self.by_surname = check_box("school.by_surname", _("Sort people by &last name"))
-        name_and_zone = hbox(gap=16)
-        name_and_zone.addLayout(vbox(form_field(_("&Name"), self.name), None, gap=0), 2)
-        name_and_zone.addLayout(vbox(form_field(_("&Time zone"), self.zone, zone_hint)), 3)
-        return [
-            wrap_layout(name_and_zone),
+        form = vbox(
+            form_field(_("&Name"), self.name),
+            form_field(_("&Time zone"), self.zone, zone_hint),
             self.language,
             self.by_surname,
-            divider(),
-            self._build_dialog_rows(),
-        ]
+            gap=12,
+        )
+        self._rows = Card(gap=0, padding=4)
+        self._shown_rows: list[_SettingRow] = []
+        return [MasonryLayout(wrap_layout(form), self._rows, min_width=MIN_COLUMN_WIDTH, column_gap=24)]
 
-    def _build_dialog_rows(self) -> QWidget:
-        terms = self._dialog_button(_("School calen&dar ..."), "settings.terms", self._edit_terms)
-        access = self._dialog_button(_("&Access settings ..."), "settings.access", self._edit_access)
-        access.setToolTip(_("Let students work from home, or sign in with their school account."))
-        retention = self._dialog_button(_("Retention period ..."), "settings.retention", self._edit_retention)
-        keeper = button(
-            _("Records keeper ..."),
-            "settings.keeper",
-            on_click=lambda: RecordsKeeperDialog(self, self.context).open(),
-        )
-        close = self._dialog_button(
-            _("Close a term ..."), "settings.close_term", lambda: open_close_term(self, self.context)
-        )
-        reopen = self._dialog_button(
-            _("Reopen a term ..."), "settings.reopen_term", lambda: open_reopen_term(self, self.context)
-        )
-        cards = self._dialog_button(
-            _("Report cards ..."), "settings.card_style", lambda: open_card_style(self, self.context)
-        )
-        grid = QGridLayout()
-        grid.setContentsMargins(0, 0, 0, 0)
-        grid.setHorizontalSpacing(16)
-        grid.setVerticalSpacing(4)
-        grid.setColumnStretch(1, 1)
-        self._values: dict[QPushButton, QLabel] = {}
-        for row, control in enumerate((terms, close, reopen, cards, keeper, access, retention)):
-            self._values[control] = label("", wrap=True)
-            grid.addWidget(control, row, 0)
-            grid.addWidget(self._values[control], row, 1)
-        return wrap_layout(grid)
+    def _show_rows(self, rows: list[_SettingRow]) -> None:
+        if rows == self._shown_rows:
+            return
+        self._shown_rows = rows
+        clear_layout(self._rows.body)
+        for row in rows:
+            self._rows.body.addWidget(
+                list_row(
+                    f"settings.{row.name}",
+                    row.title,
+                    row.value,
+                    leading=IconLabel(row.icon_name, "muted", 20),
+                    wrap=True,
+                    on_click=partial(self._open_dialog, row),
+                )
+            )
+
+    def _open_dialog(self, row: _SettingRow) -> None:
+        self.tasks.start(row.open_dialog(self, self.context), key="dialog")
 
     def _build_sign_in_tab(self) -> list[LayoutItem]:
         self.pins = check_box("school.pins", _("Allow students to unlock with a &PIN"))
@@ -191,21 +198,6 @@ class SchoolSettingsPage(Page):
     def _update_preview(self) -> None:
         self.preview.set_text(self.safety_message.toPlainText().strip() or _(DEFAULT_SAFETY_MESSAGE))
 
-    def _dialog_button(
-        self, text: str, object_name: str, open_dialog: Callable[[], Coroutine[Any, Any, None]]
-    ) -> QPushButton:
-        return button(text, object_name, on_click=lambda: self.tasks.start(open_dialog(), key="dialog"))
-
-    async def _edit_terms(self) -> None:
-        await open_calendar(self, self.context)
-
-    async def _edit_access(self) -> None:
-        (await AccessSettingsDialog.load(self, self.context)).open()
-
-    async def _edit_retention(self) -> None:
-        (retention,) = await self.session.query(get_retention)
-        RetentionDialog(self, self.context, retention.months).open()
-
     @property
     def help_key(self) -> str:
         return ("", "school_settings.sign_in", "school_settings.safety")[self.tabs.currentIndex()]
@@ -215,9 +207,7 @@ class SchoolSettingsPage(Page):
         await asyncio.shield(self._autosave.restoring)
         if not self._autosave.has_changes:
             self._reset_form()
-        descriptions = await _describe_terms(self.session) | await _describe_other_settings(self.session)
-        for control, value in self._values.items():
-            value.setText(descriptions[control.objectName()])
+        self._show_rows([*await _load_term_rows(self.session), *await _load_other_rows(self.session)])
 
     def _show_saved_values(self) -> None:
         session = self.session
@@ -237,7 +227,7 @@ class SchoolSettingsPage(Page):
         self._update_discard_button()
 
     def _update_discard_button(self) -> None:
-        self._discard_button.setEnabled(self._autosave.has_changes)
+        self._discard_button.setVisible(self._autosave.has_changes)
 
     def _on_save(self) -> None:
         self.tasks.start(self._save(), key="save", busy=self._save_button)
@@ -263,29 +253,26 @@ class SchoolSettingsPage(Page):
             self.messages.success(_("School settings saved"))
 
 
-async def _describe_terms(session: Session) -> dict[str, str]:
-    """Return the text beside each button for terms, by the button's object name."""
+async def _load_term_rows(session: Session) -> list[_SettingRow]:
+    """Return the calendar's row, and those for closing and reopening if there is a term to do that to."""
     terms = await load_terms(session)
     closed_ids = await load_closed_terms(session)
     today = await school_today(session)
     current = [term.full_name for term in terms if term.first_day <= today <= term.last_day]
     begun = [term.full_name for term in terms if term.id not in closed_ids and term.first_day <= today]
     closed = [term.full_name for term in terms if term.id in closed_ids and today <= term.last_day]
-    return {
-        "settings.terms": _("Current term: {term}").format(term=current[0])
-        if current
-        else _("No term includes today."),
-        "settings.close_term": _("Oldest open term: {term}").format(term=begun[0])
-        if begun
-        else _("There is no term to close."),
-        "settings.reopen_term": _("Closed early: {term}").format(term=closed[0])
-        if closed
-        else _("There is no term to reopen."),
-    }
+    calendar = _("Current term: {term}").format(term=current[0]) if current else _("No term includes today.")
+    rows = [_SettingRow("terms", "calendar", _("School calendar"), calendar, open_calendar)]
+    if begun:
+        value = _("Oldest open term: {term}").format(term=begun[0])
+        rows.append(_SettingRow("close_term", "lock", _("Close a term"), value, open_close_term))
+    if closed:
+        value = _("Closed early: {term}").format(term=closed[0])
+        rows.append(_SettingRow("reopen_term", "undo", _("Reopen a term"), value, open_reopen_term))
+    return rows
 
 
-async def _describe_other_settings(session: Session) -> dict[str, str]:
-    """Return the text beside each of the other buttons, by the button's object name."""
+async def _load_other_rows(session: Session) -> list[_SettingRow]:
     (cards,) = await session.query(get_card_style)
     (access,) = await session.query(get_access_settings)
     (retention,) = await session.query(get_retention)
@@ -303,14 +290,26 @@ async def _describe_other_settings(session: Session) -> dict[str, str]:
             "A reminder to erase a leaver's data after {n} months.",
             retention.months,
         ).format(n=retention.months)
-    return {
-        "settings.card_style": _("{name}: {value}").format(
-            name=_("Scale"), value=_(SCALE_NAMES[cards.style.scale])
-        ),
-        "settings.keeper": keeper,
-        "settings.access": f"{home} {sign_in}",
-        "settings.retention": reminder,
-    }
+    scale = _("{name}: {value}").format(name=_("Scale"), value=_(SCALE_NAMES[cards.style.scale]))
+    return [
+        _SettingRow("card_style", "grades", _("Report cards"), scale, open_card_style),
+        _SettingRow("keeper", "person", _("Records keeper"), keeper, _open_keeper),
+        _SettingRow("access", "globe", _("Access settings"), f"{home} {sign_in}", _open_access),
+        _SettingRow("retention", "history", _("Retention period"), reminder, _open_retention),
+    ]
+
+
+async def _open_keeper(page: Page, context: PageContext) -> None:
+    RecordsKeeperDialog(page, context).open()
+
+
+async def _open_access(page: Page, context: PageContext) -> None:
+    (await AccessSettingsDialog.load(page, context)).open()
+
+
+async def _open_retention(page: Page, context: PageContext) -> None:
+    (retention,) = await context.session.query(get_retention)
+    RetentionDialog(page, context, retention.months).open()
 
 
 def _fill_idle_choices(box: DropDown, current: int) -> None:

@@ -13,6 +13,7 @@ def test_school_settings_show_their_current_values(open_app: OpenApp, school) ->
     ines.press("nav.school_settings")
     for text in ("No term includes today", "Home access is off", "No reminder", "Scale: Per cent"):
         assert text in ines.visible_text()
+    assert "Close a term" not in ines.visible_text()
     session = ines.run(open_session(school, "ines"))
     ines.run(define_terms(session))
     ines.run(set_retention(session, 18))
