@@ -278,7 +278,7 @@ def decrypt_part(key: EncryptionKey, cluster_id: bytes, part: BackupPart, cipher
     except DecryptionError as error:
         raise CorruptBackupError(
             translatable(
-                "Part of the backup cannot be decrypted with this recovery key, or has been tampered with"
+                "Part of the backup cannot be decrypted with this recovery kit, or has been tampered with"
             ),
             location=part.hash.hex()[:16],
             hint=translatable("Choose another backup."),

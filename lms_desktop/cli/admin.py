@@ -174,7 +174,7 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
         dest="run",
         action="store_const",
         const=_test,
-        help=_("restore the backup into a temporary folder (prompts for the recovery key)"),
+        help=_("restore the backup into a temporary folder (needs the recovery kit)"),
     )
     check.add_argument("--temp", type=Path, help=_("where to make that folder"))
     check.add_argument("--language", help=argparse.SUPPRESS)
@@ -386,7 +386,7 @@ def _test(options: argparse.Namespace, _progress: ProgressCallback) -> TrialRepo
         return run_trial(
             path, options.recovery_key, options.temp, lambda step: _write_json_line({"step": step})
         )
-    report = run_trial(path, getpass.getpass(_("Recovery key: ")), options.temp, print)
+    report = run_trial(path, getpass.getpass(_("Key from the recovery kit: ")), options.temp, print)
     print(report.summary, *report.problems, sep="\n")
     if report.problems:
         raise BackupError(_(PROBLEMS_ADVICE))
@@ -432,7 +432,7 @@ def _repair(options: argparse.Namespace, _progress: ProgressCallback) -> str:
 
 
 def _appoint(options: argparse.Namespace, _progress: ProgressCallback) -> str:
-    recovery_key = getpass.getpass(_("Recovery key: "))
+    recovery_key = getpass.getpass(_("Key from the recovery kit: "))
     name = input(_("New administrator's name: "))
     username = input(_("New username: "))
 

@@ -36,7 +36,7 @@ def run_trial(
     index = folders.read_restorable_index(path)
     if kit.encryption.public not in index.header.kits:
         raise InvalidInputError(
-            _("This recovery key does not open this backup."),
+            _("This recovery kit does not open this backup."),
             hint=use_kit_hint(*index.header.kits),
         )
     try:

@@ -37,15 +37,15 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--back-to",
         metavar=_("TIME"),
         type=datetime.fromisoformat,
-        help=_("undo everything after this school time, such as 2027-03-01T14:00 (needs the recovery key)"),
+        help=_("undo everything after this school time, such as 2027-03-01T14:00 (needs the recovery kit)"),
     )
     parser.add_argument("--offline", action="store_true", help=_("do not ask other computers"))
 
 
 def prompt_keys() -> RepairKeys:
     """Ask for the recovery key and an administrator's credentials, either of which may be left empty."""
-    print(_("Enter the recovery key, or an administrator's username and passphrase."))
-    recovery_key = getpass.getpass(_("Recovery key: "))
+    print(_("Enter the key from the recovery kit, or an administrator's username and passphrase."))
+    recovery_key = getpass.getpass(_("Key from the recovery kit: "))
     username = input(_("Administrator username: ")).strip()
     return RepairKeys(recovery_key, username, getpass.getpass(_("Passphrase: ")) if username else "")
 

@@ -435,7 +435,7 @@ class RecoveryKey:
         if len(text) != RECOVERY_KEY_GROUPS * RECOVERY_GROUP_LENGTH:
             raise RecoveryKeyError(
                 translatable(
-                    "A recovery key has {groups} groups of {length} characters, but you entered "
+                    "The kit's key has {groups} groups of {length} characters, but you entered "
                     "{actual} characters.",
                     groups=RECOVERY_KEY_GROUPS,
                     length=RECOVERY_GROUP_LENGTH,
@@ -448,7 +448,7 @@ class RecoveryKey:
             if not set(group) <= set(BASE32) or _check_character(position, group[:-1]) != group[-1]:
                 raise RecoveryKeyError(
                     translatable(
-                        "Group {position} of the recovery key, “{group}”, contains a typo.",
+                        "Group {position} of the key, “{group}”, contains a typo.",
                         position=position,
                         group=group,
                     )

@@ -35,6 +35,7 @@ from lms_desktop.views.widgets.common import (
     button,
     hbox,
     label,
+    reveal_link,
     vbox,
     wrap_layout,
 )
@@ -153,9 +154,11 @@ class ClassSetupPage(Page):
             "This applies to the whole school. Otherwise, each invitation works once."
         )
         field = wrap_layout(vbox(self._keep_codes, label(risk, "small", wrap=True), gap=4))
+        link = reveal_link(_("Teaching young children?"), "class_setup.young", field)
+        option = wrap_layout(vbox(link, field))
         if self.session.keep_invitation_codes:
-            field.hide()
-        return field
+            option.hide()
+        return option
 
     async def _choose_columns(self) -> None:
         table = await asyncio.to_thread(read_name_table, self._names.toPlainText())

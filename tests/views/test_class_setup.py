@@ -8,18 +8,24 @@ from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
+from PySide6.QtCore import QPoint
+from PySide6.QtWidgets import QAbstractButton
 
 from lms_desktop.client.class_setup import class_setup
+from lms_desktop.client.class_setup.class_teachers import omit_unneeded_classes
 from lms_desktop.client.cohorts.cohorts import load_cohorts
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.overview import dashboard
 from lms_desktop.client.people.people import list_accounts
+from lms_desktop.demo.content.terms import define_terms
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.report_cards.class_teachers import list_class_teachers
+from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.common import Banner
+from lms_desktop.views.years.calendar_dialog import CalendarDialog
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
-from tests.views.navigation import sign_out
+from tests.views.navigation import go, navigate, sign_out
 from tests.views.runner import Runner
 
 NAMES = [
@@ -118,8 +124,6 @@ def test_from_the_first_launch_to_an_assignment_for_thirty(teacher: CountingActo
     teacher.choose_menu_item("dashboard.attendance", f"dashboard.attendance.{course_id}")
     teacher.settle()
 
-    assert "Backups" not in teacher.visible_text(teacher.window.shell.sidebar)
-    teacher.press("nav.school")
     teacher.press("nav.transcripts", settle=True)
     teacher.press("nav.audit", settle=True)
     teacher.page.save_to(tmp_path / "audit.csv")
@@ -127,11 +131,97 @@ def test_from_the_first_launch_to_an_assignment_for_thirty(teacher: CountingActo
     sign_out(teacher, reminder="audit.csv")
 
 
+def read_screen(actor: Actor) -> str:
+    """Return the case-folded text of the window's labels and buttons."""
+    buttons = [button.text() for button in actor.window.findChildren(QAbstractButton) if button.isVisible()]
+    return "\n".join((actor.visible_text(), *buttons)).replace("&", "").casefold()
+
+
+def set_up_first_class(teacher: CountingActor, folder: Path) -> list[str]:
+    """Create a school with the class 8B and its course Science 8B. Return the text of each screen."""
+    teacher.press("welcome.create")
+    teacher.type("welcome.school", "Hill School")
+    teacher.type("welcome.name", "Grace Wanjiru")
+    teacher.press("welcome.create_now")
+    key = teacher.find("kit.key").text()
+    screens = [read_screen(teacher)]
+    teacher.type("kit.typed", key)
+    teacher.press("passphrase.written")
+    screens.append(read_screen(teacher))
+    teacher.press("passphrase.continue", settle=True)
+    teacher.type("class_setup.title", "8B")
+    teacher.type("class_setup.subject", "Science")
+    teacher.paste("class_setup.names", "\n".join(NAMES[:2]))
+    teacher.wait_for_text("2 new")
+    screens.append(read_screen(teacher))
+    teacher.press("class_setup.create")
+    teacher.dialog("invitations")
+    screens.append(read_screen(teacher))
+    teacher.press("invitations.ok")
+    teacher.choose_file(folder / "invitations.pdf")
+    teacher.wait_until_closed("invitations")
+    return [*screens, read_screen(teacher)]
+
+
+def test_a_new_teacher_meets_only_what_she_needs(teacher: CountingActor, tmp_path: Path) -> None:
+    text = "\n".join(set_up_first_class(teacher, tmp_path))
+    unneeded = (
+        "recovery key",
+        "kit id ",
+        "these digits",
+        "in digits",
+        "keep their invitation",
+        "shown only once",
+    )
+    assert [term for term in unneeded if term in text] == []
+    assert "8b" not in map(str.strip, read_screen(teacher).splitlines())
+    (page,) = (row for row in teacher.run(list_courses(teacher.window.session)) if row.is_class_page)
+
+    def top_of(name: str) -> int:
+        return teacher.find(name).mapToGlobal(QPoint()).y()
+
+    assert top_of("nav.backup") < top_of("nav.courses"), "School stays open, and above the courses"
+
+    (tmp_path / "share").mkdir()
+    navigate(teacher, "backup")
+    teacher.type("backup.folder", str(tmp_path / "share"))
+    teacher.press("backup.save")
+    teacher.wait_for_text("3 people, 1 course,")
+    assert len([banner for banner in teacher.page.findChildren(Banner) if banner.isVisible()]) == 1
+
+    go(teacher, Route("report_cards", page.course))
+    assert "ask an administrator" not in read_screen(teacher)
+    teacher.press("terms.set_up")
+    teacher.wait_until(lambda: teacher.window.findChild(CalendarDialog))
+    teacher.window.findChild(CalendarDialog).reject()
+    teacher.run(define_terms(teacher.window.session))
+    teacher.find("report_cards.students")
+    teacher.find(f"nav.course.{page.course}")
+
+
+def test_a_class_is_listed_once_it_has_a_second_course(open_app) -> None:
+    ines = open_app("A").sign_in("ines")
+    session = ines.window.session
+
+    def add_subject(subject: str) -> list[str]:
+        ines.run(
+            class_setup.set_up_class(
+                session, title="8B", subject=subject, names=NAMES[0], on_invited=lambda _result: None
+            )
+        )
+        taught = [row for row in ines.run(list_courses(session)) if row.teaches]
+        return sorted(row.content.title for row in ines.run(omit_unneeded_classes(session, taught)))
+
+    assert add_subject("Science") == ["Science 8B"]
+    assert add_subject("Maths") == ["8B", "Maths 8B", "Science 8B"]
+
+
 def test_lasting_invitations_can_be_chosen_before_they_are_printed(open_app) -> None:
     ines = open_app("A").sign_in("ines")
     ines.press("dashboard.teach")
     ines.type("class_setup.title", "6A")
     ines.find("class_setup.names").insertPlainText(NAMES[0])
+    ines.press("class_setup.young")
     ines.press("class_setup.keep_codes")
     ines.press("class_setup.create", settle=False)
     ines.reauthenticate()

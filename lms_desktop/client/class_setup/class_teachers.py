@@ -14,13 +14,14 @@ from msgspec.structs import replace
 from lms_desktop.client.batch import commit, settle_outbox
 from lms_desktop.client.courses.course import edit_course, get_course
 from lms_desktop.client.courses.staff import load_recipients, provision_course
+from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.key_sharing.hand_over import can_open_keys, change_instructors
 from lms_desktop.client.people.recovery_kit import check_recovery_key
 from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.cohorts.cohorts import CohortRow, list_cohorts
-from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.courses import Course, CourseRow
 from lms_desktop.school.courses.key_holders import list_staff_access
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import AccountRow, PersonRow, get_person_keys, list_people
@@ -30,6 +31,7 @@ from lms_desktop.school.report_cards.class_teachers import (
     RecordsKeeperSet,
     get_records_keeper,
     list_card_readers,
+    list_class_teachers,
 )
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
 from lms_desktop.trust.keyring import RecoveryKey
@@ -122,6 +124,24 @@ async def is_records_keeper(session: Session) -> bool:
     return is_run_by_one_person(await session.query(list_people))
 
 
+async def omit_unneeded_classes(session: Session, courses: Sequence[CourseRow]) -> list[CourseRow]:
+    """Return the user's courses without the pages of classes that only repeat one of those courses.
+
+    A class's page is needed once the class has a second course, or the school has a term to report on.
+    """
+    if not any(row.is_class_page for row in courses) or await load_terms(session):
+        return list(courses)
+    own = {row.course for row in courses if row.teaches or row.is_student}
+    pages = {row.cohort: row.course for row in await session.query(list_class_teachers)}
+    unneeded = set()
+    for cohort in await session.query(list_cohorts):
+        page = pages.get(cohort.cohort)
+        subjects = set(cohort.courses) - {page}
+        if len(subjects) == 1 and subjects <= own:
+            unneeded.add(page)
+    return [row for row in courses if not (row.is_class_page and row.course in unneeded)]
+
+
 def is_run_by_one_person(people: Sequence[PersonRow | AccountRow]) -> bool:
     """Return whether a school with these accounts has only one active member of staff."""
     return sum(row.active and row.role is not Role.STUDENT for row in people) == 1
@@ -175,7 +195,8 @@ async def _open_kit(session: Session, course_ids: Sequence[int], recovery_key: s
         return await check_recovery_key(session.link, recovery_key)
     if await needs_recovery_key(session, course_ids):
         raise CannotDecryptError(
-            _("You cannot open the existing report cards yourself."), hint=_("Enter the recovery key.")
+            _("You cannot open the existing report cards yourself."),
+            hint=_("Enter the key from the recovery kit."),
         )
     return None
 

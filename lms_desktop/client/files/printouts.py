@@ -163,12 +163,12 @@ def _recovery_kit_blocks(text: RecoveryKitText) -> list[str]:
         line(
             _(
                 "Print two copies of this page, store them securely in separate places and delete the "
-                "file. The recovery key restores backups, gives courses to other instructors and appoints a "
+                "file. This kit restores backups, gives courses to other instructors and appoints a "
                 "new administrator. Anyone who has it can read all student work and take over the school, so "
                 "treat it as a master key."
             )
         ),
-        _heading(_("Recovery key")),
+        _heading(_("Key")),
         _code(text.code),
         _heading(_("School details")),
         *_table(

@@ -2,7 +2,8 @@
 
 Where a school shares one desktop account, the next person can open whatever the last one saved. The app
 therefore lists these files in the OS user's folder, and offers to delete them at sign-out. It never deletes
-one unasked, because the file may be the only copy.
+one unasked, because the file may be the only copy. For the same reason, the kit, provisioning files and an
+administrator's invitations are in a second list, whose files only administrators are asked to delete.
 
 A file is recognised by its path and its hash, so another file that later takes its name is left alone.
 """
@@ -22,7 +23,8 @@ from lms_desktop.system import filesystem
 from lms_desktop.wire import Record, WireError, decode, encode
 
 MAX_FILES: Final = 5000
-_LIST_NAME: Final = "saved-files"
+_STAFF_LIST: Final = "saved-files"
+_ADMINISTRATORS_LIST: Final = "saved-files-administrators"
 _list_lock = threading.Lock()
 logger = logging.getLogger(__name__)
 
@@ -51,7 +53,9 @@ class _SecretFileList(Record):
     files: Annotated[tuple[SecretFile, ...], Meta(max_length=MAX_FILES)]
 
 
-def remember_secret_file(user_data: Path, *paths: Path, folder: Path | None = None) -> None:
+def remember_secret_file(
+    user_data: Path, *paths: Path, folder: Path | None = None, for_administrators: bool = False
+) -> None:
     """Record files that have just been saved. At most `MAX_FILES` are remembered. Blocking.
 
     A failure is only logged, because the files themselves were saved.
@@ -59,22 +63,25 @@ def remember_secret_file(user_data: Path, *paths: Path, folder: Path | None = No
     Args:
         paths: Files, or newly created folders, each of which stands for all of its files.
         folder: The folder under which to list the files together.
+        for_administrators: Leave the files out of instructors' reminders.
     """
+    list_path = user_data / (_ADMINISTRATORS_LIST if for_administrators else _STAFF_LIST)
     try:
         saved = {file.location: file for path in paths for file in _describe(path, folder)}
         with _list_lock:
-            others = [file for file in _read_list(user_data) if file.location not in saved]
+            others = [file for file in _read_list(list_path) if file.location not in saved]
             # Single files are forgotten last, so that a large download cannot displace the recovery kit.
             files = tuple(sorted((*others, *saved.values()), key=lambda file: not file.folder)[-MAX_FILES:])
             user_data.mkdir(parents=True, exist_ok=True)
-            filesystem.write_atomically(user_data / _LIST_NAME, encode(_SecretFileList(files)))
+            filesystem.write_atomically(list_path, encode(_SecretFileList(files)))
     except OSError as error:
         logger.warning("Could not record a saved file: %s", error)
 
 
-def list_secret_files(user_data: Path) -> list[SecretFile]:
+def list_secret_files(user_data: Path, *, is_administrator: bool = True) -> list[SecretFile]:
     """Return the recorded files that can be read now, which excludes those on unplugged drives. Blocking."""
-    return [file for file in _read_list(user_data) if _is_present(file)]
+    names = (_ADMINISTRATORS_LIST, _STAFF_LIST) if is_administrator else (_STAFF_LIST,)
+    return [file for name in names for file in _read_list(user_data / name) if _is_present(file)]
 
 
 def delete_secret_file(file: SecretFile) -> None:
@@ -113,9 +120,9 @@ def _describe(path: Path, folder: Path | None) -> list[SecretFile]:
     return [SecretFile(os.fsencode(path.absolute()), _hash_file(path), listed_under)]
 
 
-def _read_list(user_data: Path) -> tuple[SecretFile, ...]:
+def _read_list(path: Path) -> tuple[SecretFile, ...]:
     try:
-        raw = filesystem.read(user_data / _LIST_NAME)
+        raw = filesystem.read(path)
         return decode(_SecretFileList, raw, limit=len(raw)).files
     except FileNotFoundError:
         return ()

@@ -90,7 +90,7 @@ class Repair:
     ) -> None:
         if not keys.recovery_key.strip() and not keys.username.strip():
             raise InvalidInputError(
-                _("Enter the recovery key, or an administrator's username and passphrase.")
+                _("Enter the key from the recovery kit, or an administrator's username and passphrase.")
             )
         self._send = send
         self._keys = keys
@@ -154,7 +154,7 @@ class Repair:
                 elif cluster_id not in (None, header.cluster_id):
                     self._warn(source, _("The backups of another school were ignored."))
                 elif self._kit is None:
-                    self._warn(source, _("The backups were not used, because they need the recovery key."))
+                    self._warn(source, _("The backups were not used, because they need the recovery kit."))
                 elif self._kit.encryption.public not in header.kits:
                     text = _("Backups for a different school or recovery kit were not used (Kit ID {id}).")
                     self._warn(source, text.format(id=" / ".join(map(kit_id, header.kits))))
@@ -169,7 +169,8 @@ class Repair:
 
     def _nothing_found_error(self) -> InvalidFileError:
         advice = _(
-            "Plug in a backup drive and enter the recovery key, or use one of the school's other computers."
+            "Plug in a backup drive and enter the key from the recovery kit, or use one of the school's "
+            "other computers."
         )
         return InvalidFileError(
             _("No complete, signed copy of the school's records was found."),
@@ -217,7 +218,7 @@ class Repair:
     async def prepare(self, history: History, until_ms: int | None = None) -> RepairSummary:
         """Check the keys, collect the files of a history as of `until_ms`, and say what will happen."""
         if until_ms is not None and self._kit is None:
-            raise InvalidInputError(_("Going back to a date needs the recovery key."))
+            raise InvalidInputError(_("Going back to a date needs the recovery kit."))
         if until_ms is not None:
             await self._add_logs_around(until_ms)
         username = normalize_username(self._keys.username)
@@ -279,7 +280,7 @@ class Repair:
             raise SignInError(
                 _("These records have no administrator with this username."),
                 location=self._keys.username,
-                hint=_("Use an account that was an administrator at that time, or only the recovery key."),
+                hint=_("Use an account that was an administrator at that time, or only the recovery kit."),
             )
         row = await select_account(self._cluster_id, administrators, self._keys.passphrase)
         return row.person, (await unwrap_keys(self._cluster_id, row, self._keys.passphrase)).signing

@@ -334,8 +334,16 @@ async def save_invitations(
     """
     data = await render_invitations_pdf(invitations=invitations, per_page=per_page)
     await asyncio.to_thread(printouts.write_file, destination, data)
-    await asyncio.to_thread(remember_secret_file, session.user_data, destination)
+    await remember_invitations(session, destination)
     return destination
+
+
+async def remember_invitations(session: Session, path: Path) -> None:
+    """Record a saved file of invitations for the reminder at sign-out."""
+    is_administrator = session.person.role is Role.ADMINISTRATOR
+    await asyncio.to_thread(
+        remember_secret_file, session.user_data, path, for_administrators=is_administrator
+    )
 
 
 async def render_invitations_pdf(*, invitations: tuple[PrintableInvitation, ...], per_page: int = 1) -> bytes:

@@ -78,7 +78,7 @@ async def check_recovery_key(link: Link, text: str) -> RecoveryKey:
     if await _find_kit(link, recovery) is None:
         (school,) = await link.query(get_school)
         raise InvalidInputError(
-            _("This is not the recovery key for {school}.").format(school=school.name),
+            _("This is not the recovery kit for {school}.").format(school=school.name),
             hint=_("Use the key that is printed on this school's recovery kit."),
         )
     return recovery

@@ -39,6 +39,8 @@ class RecoveryKitDialog(Dialog):
         self._typed.setPlaceholderText("")
         self._typed.textChanged.connect(lambda text: key.setVisible(not text))
         self._typed.textEdited.connect(lambda _text: self._accept_if_copied())
+        self._kit_id = label(_("Kit ID {id}").format(id=kit.kit_id), "muted")
+        self._kit_id.hide()
         self._print_button = button(
             _("&Print ..."),
             "kit.print",
@@ -49,7 +51,7 @@ class RecoveryKitDialog(Dialog):
         )
         save = button(_("&Save as PDF ..."), "kit.save", on_click=self._choose_path)
         advice = _(
-            "Print this recovery key or write it down, and lock it away. It will not be shown again. "
+            "Print your recovery kit or write down its key, and lock it away. It will not be shown again. "
             "Anyone who has it can read all student work, so do not keep it on a computer that others use."
         )
         hint = _(
@@ -60,11 +62,15 @@ class RecoveryKitDialog(Dialog):
         self.add(
             label(advice, wrap=True),
             reserve_space(key),
-            label(_("Kit ID {id}").format(id=kit.kit_id), "muted"),
+            self._kit_id,
             hbox(self._print_button, save, None),
             form_field(_("&Type the key from your copy"), self._typed, hint),
         )
         self.on_submit = self._check_copy
+
+    def show_kit_id(self) -> None:
+        """Show the ID, which a handwritten copy needs once the school has more than one kit."""
+        self._kit_id.show()
 
     async def _print(self) -> None:
         pdf = await render_recovery_kit(self._kit)
@@ -91,7 +97,7 @@ class RecoveryKitDialog(Dialog):
             await confirm_on_paper(self, self.messages)
         self._groups_to_check = PRINTED_GROUPS_TO_CHECK
         if file is not None:
-            await asyncio.to_thread(remember_secret_file, self._user_data, file)
+            await asyncio.to_thread(remember_secret_file, self._user_data, file, for_administrators=True)
             text = _("Saved to {path}. Print the file, then delete it.").format(path=file)
             self.error_banner.set_message(text, "warning")
 
@@ -106,6 +112,6 @@ class RecoveryKitDialog(Dialog):
         if not self._is_copied():
             self._typed.setFocus()
             raise InvalidInputError(
-                _("What you typed is incomplete or does not match the recovery key."),
+                _("What you typed is incomplete or does not match the key."),
                 hint=_("Clear the field to see the key again, and check your copy."),
             )

@@ -128,7 +128,9 @@ class ProvisioningDialog(Dialog):
             days=self.days.value(),
             guests=self.kind.currentData(),
         )
-        await asyncio.to_thread(remember_secret_file, self._session.user_data, written)
+        await asyncio.to_thread(
+            remember_secret_file, self._session.user_data, written, for_administrators=True
+        )
         self.messages.success(
             _("Provisioning file saved: {name}").format(name=written.name), hint=str(written.parent)
         )

@@ -43,7 +43,7 @@ class HandOverDialog(Dialog):
         self._progress = Banner()
         self._key = RecoveryKeyEdit("hand_over.key")
         hint = _("The school's recovery kit is needed for courses that you cannot open yourself.")
-        self._key_field = form_field(_("&Recovery key"), self._key, hint)
+        self._key_field = form_field(_("Key from the &recovery kit"), self._key, hint)
         self._key_field.hide()
         self._earlier_key = RecoveryKeyEdit("hand_over.earlier_key")
         hint = _("Optional. It is needed for courses that were not confirmed for the new kit.")
@@ -112,7 +112,7 @@ class HandOverDialog(Dialog):
         recovery_key = self._key.text().strip()
         if not recovery_key and any(self._courses[course].needs_recovery_key for course in successors):
             self._key.setFocus()
-            raise InvalidInputError(_("Enter the recovery key."))
+            raise InvalidInputError(_("Enter the key from the recovery kit."))
         await reauthenticate(self, self._context)
         await api.hand_over(
             self._context.session,

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from dataclasses import replace
 from pathlib import Path
 
@@ -10,14 +9,13 @@ from PySide6.QtWidgets import QCheckBox, QWidget
 
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.printouts import PrintableInvitation, find_unprintable
-from lms_desktop.client.files.secret_files import remember_secret_file
 from lms_desktop.client.keys.key_unlock import format_as_digits
 from lms_desktop.client.people import people as api
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.people.pending_access import PendingAccessBanner
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.printing import confirm_on_paper, print_pdf
-from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, reveal_link
 from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path, was_suspended
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.tables import Column, Table
@@ -98,13 +96,10 @@ class InvitationsDialog(Dialog):
         self.per_page = DropDown("invitations.per_page", _("Invitations per page"))
         for number in (3, 2, 1):
             self.per_page.addItem(_("{number} per page").format(number=number), number)
-        self._warning = Banner(
-            _(
-                "These codes are shown only once. Save or print them now. If one is lost, create a new "
-                "invitation."
-            ),
-            "warning",
-        )
+        self._warning = Banner()
+        show_digits = reveal_link(_("Cannot type these words?"), "invitations.show_digits", self._digits)
+        show_digits.clicked.connect(lambda: self._digits.setChecked(True))
+        instruction = _("Print or save the invitations now, and hand them out. Then delete any saved copy.")
         print_button = button(
             _("&Print ..."),
             "invitations.print",
@@ -112,9 +107,17 @@ class InvitationsDialog(Dialog):
             on_click=lambda: self.tasks.start(self._print()),
         )
         self.add(
-            self._warning,
+            label(instruction, wrap=True),
             self._table,
-            hbox(label(_("PDF:"), "muted"), self._class, self.per_page, None, self._digits, print_button),
+            hbox(
+                label(_("PDF:"), "muted"),
+                self._class,
+                self.per_page,
+                None,
+                show_digits,
+                self._digits,
+                print_button,
+            ),
         )
         if any(invitation.is_kept for invitation in invitations):
             risk = _(
@@ -130,7 +133,7 @@ class InvitationsDialog(Dialog):
         self._class.hide()
         self._font_warning = Banner("", "warning")
         pending = PendingAccessBanner(context.session, self.tasks)
-        self.add_status(pending, self._font_warning)
+        self.add_status(self._warning, pending, self._font_warning)
         pending.refresh()
         self.tasks.start(self._check_fonts(), on_error=self.show_error)
         self.tasks.start(self._load_classes(), on_error=self.show_error)
@@ -194,7 +197,7 @@ class InvitationsDialog(Dialog):
                 await confirm_on_paper(self, self.messages)
             self._printed |= printed
             if file is not None:
-                await asyncio.to_thread(remember_secret_file, self._context.session.user_data, file)
+                await api.remember_invitations(self._context.session, file)
 
         pdf = await self._render_pdf()
         await print_pdf(
@@ -217,7 +220,7 @@ class InvitationsDialog(Dialog):
             per_page=self.per_page.currentData(),
         )
         self._unsaved -= {invitation.username for invitation in selected}
-        text = _("Saved to {written}. Print and distribute the invitations, then delete the file.")
+        text = _("Saved to {written}")
         if self._unsaved:
             self._warning.set_message(text.format(written=written), "success")
         else:

@@ -87,7 +87,12 @@ async def load_reminders(session: Session, workspaces: Sequence[Workspace]) -> R
     still_open = await asyncio.to_thread(lambda: probably_open(working_copies.modification_times(session)))
     edited = await asyncio.to_thread(working_copies.list_edited_files, session)
     folders = {workspace.folder.path for workspace in workspaces}
-    is_staff = session.person.role is not Role.STUDENT
+    secret_files = []
+    if session.person.role is not Role.STUDENT:
+        is_administrator = session.person.role is Role.ADMINISTRATOR
+        secret_files = await asyncio.to_thread(
+            list_secret_files, session.user_data, is_administrator=is_administrator
+        )
     return Reminders(
         assignments,
         sorted(path.name for path in still_open),
@@ -95,7 +100,7 @@ async def load_reminders(session: Session, workspaces: Sequence[Workspace]) -> R
         any(file.needs_reminder and folders.isdisjoint(file.path.parents) for file in edited),
         sorted({reason for workspace in workspaces for reason in workspace.listing.problems.values()}),
         is_synced and not still_open and not any(file.needs_reminder for file in edited),
-        await asyncio.to_thread(list_secret_files, session.user_data) if is_staff else (),
+        secret_files,
     )
 
 

@@ -9,7 +9,7 @@ from PySide6.QtCore import QTimer, Signal
 from PySide6.QtGui import QHideEvent, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QStackedWidget, QTabWidget, QWidget
 
-from lms_desktop.client.class_setup.class_teachers import is_records_keeper
+from lms_desktop.client.class_setup.class_teachers import is_records_keeper, omit_unneeded_classes
 from lms_desktop.client.connection.checkpoint import LedgerState
 from lms_desktop.client.connection.link import ConnectionChanged, Event
 from lms_desktop.client.courses.course import activate_courses
@@ -452,7 +452,7 @@ class Shell(QWidget):
         if self._node_status is None:
             self._cover.show_status(await self.session.status())
         courses = await self._change_filter.load_courses()
-        listed = [row for row in courses if row.is_listed]
+        listed = await omit_unneeded_classes(self.session, [row for row in courses if row.is_listed])
         self.sidebar.set_courses(listed, has_past=self._change_filter.has_past_courses)
         self.sidebar.show_transcripts(is_keeper=await is_records_keeper(self.session))
         self._update_title()

@@ -157,7 +157,6 @@ class Sidebar(QFrame):
         self._titles: dict[QPushButton, str] = {}
         self.badges = {name: badge(0) for name, *_texts in NAV_ITEMS[role]}
         self._has_past = False
-        self._are_courses_first = False
         self._listed_courses: Sequence[CourseRow] | None = None
         self._course_box = vbox(gap=2)
         self._courses = wrap_layout(self._course_box)
@@ -175,7 +174,6 @@ class Sidebar(QFrame):
         school_items = [self._items[name, 0] for name in SCHOOL_ITEMS if role == Role.ADMINISTRATOR]
         items = [item for item in items if item not in school_items]
         self._school_section = self._build_school_section(school_items)
-        self._sections = vbox(gap=2)
         inner = QWidget()
         for part in (*items, self._school_section, self._courses, settings):
             part.setParent(inner)  # sets the tab order
@@ -183,7 +181,8 @@ class Sidebar(QFrame):
             vbox(
                 hbox(IconLabel("school", "accent", 22), self._school, gap=10, margins=(6, 4, 4, 12)),
                 vbox(*items, gap=2),
-                self._sections,
+                self._school_section,
+                self._courses,
                 None,
                 settings,
                 gap=2,
@@ -191,7 +190,7 @@ class Sidebar(QFrame):
             )
         )
         self._school_section.setVisible(bool(school_items))
-        self._order_sections()
+        self._expand_school(is_expanded=True)
         scroll_area = FillScrollArea(inner)
         self.setLayout(vbox(scroll_area))
         self._scroll_bar = scroll_area.verticalScrollBar()
@@ -206,10 +205,13 @@ class Sidebar(QFrame):
             icon_name="school",
             on_click=lambda: self._expand_school(is_expanded=self._school_pages.isHidden()),
         )
+        self._school_arrow = IconLabel("chevron-down", "muted", 16)
+        self._school_toggle.setLayout(hbox(None, self._school_arrow, margins=(0, 0, 8, 0)))
         return wrap_layout(vbox(self._school_toggle, self._school_pages, gap=2, margins=(0, 12, 0, 0)))
 
     def _expand_school(self, *, is_expanded: bool) -> None:
         self._school_pages.setVisible(is_expanded)
+        self._school_arrow.set_icon("chevron-down" if is_expanded else "chevron-right", "muted")
         self._school_toggle.setAccessibleDescription(_("expanded") if is_expanded else _("collapsed"))
 
     def _refit(self) -> None:
@@ -235,6 +237,7 @@ class Sidebar(QFrame):
         """List the user's active courses. Archived and past ones are reached through "All courses"."""
         if courses == self._listed_courses and has_past == self._has_past:
             return
+        is_first_load = self._listed_courses is None
         self._listed_courses = courses
         self._has_past = has_past
         for key in [key for key in self._items if key[0] in ("course", "courses")]:
@@ -248,28 +251,17 @@ class Sidebar(QFrame):
             self._add_section(_("COURSES"), [row for row in active if not row.is_class_page], "book")
         self.fit_width(self.window().width())
         if self._role == Role.ADMINISTRATOR:
-            self._adapt_to_teaching(active)
+            self._adapt_to_teaching(active, is_first_load=is_first_load)
         if self._role != Role.STUDENT or has_past or any(course.archived for course in courses):
             self._course_box.addWidget(self._create_item(Route("courses"), _("All courses"), "archive"))
         self.set_current(self._current)
 
-    def _adapt_to_teaching(self, courses: Sequence[CourseRow]) -> None:
-        """Put an administrator's courses first, unless colleagues' courses could push School out of view."""
+    def _adapt_to_teaching(self, courses: Sequence[CourseRow], *, is_first_load: bool) -> None:
+        """Show an administrator's teaching items. School starts collapsed if they teach every course."""
         for name in TEACHING_ITEMS:
             self._items[name, 0].setVisible(any(row.teaches for row in courses))
-        teaches_all = bool(courses) and all(row.teaches for row in courses)
-        if teaches_all != self._are_courses_first:
-            self._are_courses_first = teaches_all
-            self._order_sections()
-
-    def _order_sections(self) -> None:
-        sections = [self._school_section, self._courses]
-        if self._are_courses_first:
-            sections.reverse()
-        for section in sections:
-            self._sections.removeWidget(section)
-            self._sections.addWidget(section)
-        self._expand_school(is_expanded=not self._are_courses_first)
+        if is_first_load and courses and all(row.teaches for row in courses):
+            self._expand_school(is_expanded=False)
 
     def _add_section(self, title: str, courses: Sequence[CourseRow], icon_name: str) -> None:
         heading = label(title, "eyebrow")
@@ -344,10 +336,10 @@ class Sidebar(QFrame):
         """Click the visible item at a 1-based position."""
 
         def section_of(item: QPushButton) -> int:
-            for section in (self._school_section, self._courses):
+            for position, section in enumerate((self._school_section, self._courses)):
                 if section.isAncestorOf(item):
-                    return self._sections.indexOf(section)
-            return self._sections.count() if item.objectName() == "nav.settings" else -1
+                    return position
+            return 2 if item.objectName() == "nav.settings" else -1
 
         items = sorted((item for item in self._items.values() if item.isVisibleTo(self)), key=section_of)
         if number <= len(items):

@@ -23,6 +23,9 @@ from lms_desktop.views.widgets.common import (
     label,
     named,
     relabel,
+    reserve_space,
+    reveal_link,
+    set_visible,
     shortcut,
     vbox,
     wrap_layout,
@@ -136,6 +139,8 @@ class SignInView(QWidget):
 
     def __init__(self) -> None:
         super().__init__()
+        self._has_fault = False
+        self._has_asked_for_help = False
         self._page = self._build_page()
         self.setLayout(vbox(self._page))
 
@@ -165,7 +170,7 @@ class SignInView(QWidget):
         self.username = named(LineEdit(), "signin.username", _("Username"))
         self.username.setPlaceholderText(_("e.g. ana.silva"))
         self.passphrase = secret_field("signin.passphrase", _("Passphrase"))
-        self.passphrase.setPlaceholderText(_("Words separated by spaces, or digits"))
+        self.passphrase.setPlaceholderText(_("Words separated by spaces"))
         self.show_passphrase = _show_passphrase_box(self.passphrase, "signin.show")
         self.sign_in_button = button(
             _("Sign &in"), "signin.enter", kind="primary", on_click=self._submit_credentials
@@ -197,9 +202,11 @@ class SignInView(QWidget):
             kind="link",
             on_click=self.recovery_kit_chosen.emit,
         )
-        repair = button(
+        self._repair = button(
             _("Repair the school"), "signin.repair", kind="link", on_click=self.repair_chosen.emit
         )
+        reserve_space(self._repair)
+        self._update_repair_link()
         self._locked = button(
             "", "signin.back_to_locked", kind="link", icon_name="lock", on_click=self.back_to_locked.emit
         )
@@ -240,7 +247,7 @@ class SignInView(QWidget):
             self._forms,
             vbox(
                 hbox(None, self._locked, self._language, help_link(self, "signin.help"), None),
-                hbox(None, repair, None),
+                hbox(None, self._repair, None),
                 gap=0,
             ),
             self.problem,
@@ -261,6 +268,12 @@ class SignInView(QWidget):
     def show_node_status(self, status: NodeStatus) -> None:
         """Show or clear the warning that the cluster is unavailable."""
         self.connection_warning.set_message(status.offline_message, "warning")
+        self._has_fault = status.may_need_repair
+        self._update_repair_link()
+
+    def _update_repair_link(self) -> None:
+        """Offer a repair only if the node reports a fault, or someone says that they cannot sign in."""
+        set_visible(self._repair, self._has_fault or self._has_asked_for_help)
 
     def set_invitation_mode(self, enabled: bool) -> None:
         """Switch to the invitation code form, or back to the passphrase form."""
@@ -282,6 +295,8 @@ class SignInView(QWidget):
         for edit in self._edits():
             _erase(edit)
         self.show_passphrase.setChecked(False)
+        self._has_asked_for_help = False
+        self._update_repair_link()
         self.set_busy(False)
         self.set_invitation_mode(False)
 
@@ -327,6 +342,8 @@ class SignInView(QWidget):
         self.sign_in_requested.emit(username, passphrase)
 
     def _report_forgotten(self) -> None:
+        self._has_asked_for_help = True
+        self._update_repair_link()
         username = self.username.text().strip()
         if not username:
             self.problem.set_message(_("Enter your username or your full name first."), "accent")
@@ -392,16 +409,17 @@ class PassphraseView(QWidget):
         words = _("Your passphrase: {passphrase}").format(passphrase=passphrase)
         alternative = _("Or type these digits instead, from left to right:")
         # Orca does not speak a label's description.
-        self._passphrase_label.setAccessibleName(
-            f"{words}. {spelling}. {account}. {text} {alternative} {digits.text()}"
-        )
+        self._passphrase_label.setAccessibleName(f"{words}. {spelling}. {account}. {text}")
+        digits.setAccessibleName(f"{alternative} {digits.text()}")
+        digits.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
+        in_digits = wrap_layout(vbox(label(alternative, "muted", wrap=True), digits, gap=12))
         card = Card(
             label(_("Welcome, {name}").format(name=name), "title", wrap=True),
             label(text, "muted", wrap=True),
             4,
             self._passphrase_label,
-            label(alternative, "muted", wrap=True),
-            digits,
+            reveal_link(_("Cannot type these words?"), "passphrase.show_digits", in_digits),
+            in_digits,
             label(account, "strong", selectable=True),
             4,
             self.written_down,

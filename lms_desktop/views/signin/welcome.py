@@ -266,7 +266,7 @@ class WelcomeView(QWidget):
     def show_creation_cancelled(self) -> None:
         """Enable the form again, keeping its input."""
         self.create_button.setEnabled(True)
-        text = _("No school was created. Discard any copy of that recovery key: you will get a new one.")
+        text = _("No school was created. Discard any copy of that recovery kit: you will get a new one.")
         self.create_problem.set_message(text, "accent")
 
     def _join(self, path: Path) -> None:

@@ -274,7 +274,7 @@ class RecoveryKeyEdit(QLineEdit):
 
     def __init__(self, object_name: str) -> None:
         super().__init__()
-        named(self, object_name, _("Recovery key"))
+        named(self, object_name, _("Key from the recovery kit"))
         self.setPlaceholderText("-".join(["XXXXX"] * KEY_GROUPS))
         hints = Qt.InputMethodHint
         self.setInputMethodHints(

@@ -416,7 +416,7 @@ async def test_staff_changes_rotate_the_key_and_recovery_key_can_appoint_staff(
     with pytest.raises(InvalidInputError, match="Group 4"):
         await hand_over(classroom.admin, successors=successors, recovery_key="-".join(groups))
     other = RecoveryKey.generate().text
-    with pytest.raises(InvalidInputError, match="not the recovery key for"):
+    with pytest.raises(InvalidInputError, match="not the recovery kit for"):
         await hand_over(classroom.admin, successors=successors, recovery_key=other)
     await hand_over(
         classroom.admin,

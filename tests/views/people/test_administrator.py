@@ -261,7 +261,7 @@ def test_student_with_an_arabic_name_signs_in_with_digits_alone(
     ines.wait_for_text("get a new number as their username")
     assert ines.find("import.sheet").currentText() == "Arabic (Windows)"
     ines.press("import.ok", settle=False)
-    ines.find("invitations.digits").click()
+    ines.find("invitations.show_digits").click()
     row = list(invitation_codes(ines)).index("2041")
     code = ines.find("invitations.table").model().index(row, 3).data()
     assert code == words_as_digits(invitation_codes(ines)["2041"])
@@ -275,6 +275,7 @@ def test_student_with_an_arabic_name_signs_in_with_digits_alone(
     view.username.setText("2041".translate(arabic_digits))
     view.passphrase.setText(code.translate(arabic_digits))
     view.sign_in_button.click()
+    student.find("passphrase.show_digits").click()
     digits = student.find("passphrase.digits").text()
     student.find("passphrase.written").click()
     student.find("passphrase.continue").click()

@@ -10,6 +10,7 @@ from shiboken6 import delete
 from lms_desktop.client.attendance.lesson_end import end_lesson
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.files.secret_files import remember_secret_file
+from lms_desktop.client.people.people import remember_invitations
 from lms_desktop.client.quizzes import proctoring
 from lms_desktop.client.submissions import temp_files
 from lms_desktop.client.workspaces.presence import RaisedHand
@@ -18,6 +19,7 @@ from lms_desktop.views.widgets.dialogs import choose_file
 from tests.support.quizzes.exams import EXAM, open_exam
 from tests.support.quizzes.quiz_items import sample_quiz
 from tests.views.actor import Actor, OpenApp
+from tests.views.navigation import sign_out
 from tests.views.school import get_demo_person, open_session
 
 
@@ -141,3 +143,12 @@ def test_end_lesson_never_interrupts_an_exam(open_app: OpenApp) -> None:
     assert not watcher.timer.isActive()
     assert not watcher.warning.text()
     assert not mia.window.session.locked
+
+
+def test_only_administrators_are_asked_to_delete_their_invitations(open_app: OpenApp, tmp_path: Path) -> None:
+    app = open_app("A").sign_in("ines")
+    path = tmp_path / "invitations.pdf"
+    path.write_text("codes")
+    app.run(remember_invitations(app.window.session, path))
+    sign_out(app, reminder="invitations.pdf")
+    sign_out(app.sign_in("omar"))

@@ -5,6 +5,7 @@ from itertools import pairwise
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 from PySide6.QtCore import QMimeData, QPointF, Qt, QTimer, QUrl
 from PySide6.QtGui import QDropEvent
 from PySide6.QtTest import QTest
@@ -13,6 +14,7 @@ from PySide6.QtWidgets import QLabel, QLineEdit, QWidget
 from lms_desktop.client.errors import InvalidInputError, SignInError
 from lms_desktop.client.formatting import format_size
 from lms_desktop.client.session import Person, Role
+from lms_desktop.protocol.local import NodeStatus
 from lms_desktop.views.signin.signin import LockView, PassphraseView, SignInView
 from lms_desktop.views.signin.welcome import WelcomeView
 from lms_desktop.views.widgets.common import Banner, ScrollPage, button, label, named, relabel
@@ -218,11 +220,27 @@ def test_new_passphrase_requires_confirmation_and_cannot_be_copied(show_view, qt
     view = show_view(PassphraseView("Mia Larsen", "mia", "marble lantern quiet orchard"))
     assert not view.continue_button.isEnabled()
     assert view.findChild(QWidget, "passphrase.copy") is None
+    assert not view.findChild(QWidget, "passphrase.digits").isVisible()
+    find(view, "passphrase.show_digits").click()
     for name in ("passphrase.words", "passphrase.digits"):
         assert not find(view, name).textInteractionFlags() & Qt.TextInteractionFlag.TextSelectableByMouse
     view.written_down.click()
     with qtbot.waitSignal(view.confirmed):
         view.continue_button.click()
+
+
+def test_repair_is_offered_only_after_a_fault_or_a_request_for_help(show_view) -> None:
+    view = show_view(SignInView())
+    repair = view.findChild(QWidget, "signin.repair")
+    healthy = NodeStatus("learner", 1, 1, 9, 9, b"", b"", 0, True, ())
+    view.show_node_status(healthy)
+    assert not repair.isVisible()
+    find(view, "signin.forgot").click()
+    assert repair.isVisible()
+    view.reset()
+    assert not repair.isVisible()
+    view.show_node_status(replace(healthy, quorum=False))
+    assert repair.isVisible()
 
 
 def test_undo_does_not_bring_back_what_the_last_person_typed(show_view) -> None:
