@@ -45,7 +45,7 @@ from lms_desktop.views.people.people import EditPersonDialog
 from lms_desktop.views.people.resets import ResetPassphrasesDialog
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
-from lms_desktop.views.shell.sync_indicator import OwnWork
+from lms_desktop.views.shell.sync_indicator import UserWrites
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.years.calendar_dialog import CalendarDialog
 from tests.screens.data_protection import retention_screens
@@ -154,7 +154,7 @@ async def administrator_screens(
         ("computers-recoverable", replace(page, status=has_more, machines=rolled_back)),
     ):
         shell.show_node_status(state.status)
-        shell._show_status(OwnWork())
+        shell._show_status(UserWrites())
         machines.show_machines(state)
         await wait_for_render(window)
         machines.show_machines(state)

@@ -25,7 +25,7 @@ NARROW_WIDTH = 1000  # pixels; in a narrower window, buttons lose their labels a
 HELP_LABEL_WIDTH = 1200  # pixels; in a narrower window the Help button shows only its icon
 
 
-class Header(QFrame):
+class ShellHeader(QFrame):
     """Lays out the bar. The shell connects its buttons.
 
     Args:

@@ -35,7 +35,7 @@ from lms_desktop.views.shell.catch_up import CatchUpCover
 from lms_desktop.views.shell.conditions import Conditions
 from lms_desktop.views.shell.edited_files import LOCKED_SOURCE, EditedFileCounter
 from lms_desktop.views.shell.exam_mode import ExamMode
-from lms_desktop.views.shell.header import NARROW_WIDTH, Header
+from lms_desktop.views.shell.header import NARROW_WIDTH, ShellHeader
 from lms_desktop.views.shell.inbox import (
     DesktopNotifier,
     StatusHistoryDialog,
@@ -49,7 +49,7 @@ from lms_desktop.views.shell.projector import ProjectorCover
 from lms_desktop.views.shell.raised_hands import RaisedHandsIndicator
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.shell.sidebar import NAV_ICONS, NAV_ITEMS, PAGES, Sidebar
-from lms_desktop.views.shell.sync_indicator import OwnWork, SyncIndicator, SyncState, load_own_work
+from lms_desktop.views.shell.sync_indicator import SyncIndicator, SyncState, UserWrites, load_user_writes
 from lms_desktop.views.submissions.sync_status import (
     SyncStatusDialog,
 )
@@ -131,7 +131,7 @@ class Shell(QWidget):
         self._notifier.opened.connect(self._on_notification_clicked)
         self._route = Route("")
         self._history: list[tuple[Route, int, ViewStates]] = []  # each page with its selected tab
-        self._work = OwnWork()
+        self._work = UserWrites()
         self._edited = EditedFileCounter(self.context)
         self._connected = True
         self._has_appearance = False
@@ -191,7 +191,7 @@ class Shell(QWidget):
     def hideEvent(self, event: QHideEvent) -> None:
         self.conditions.update_visibility()
 
-    def _build_header(self) -> Header:
+    def _build_header(self) -> ShellHeader:
         person = self.session.person
         entries: list[MenuEntry] = [
             ("edited", "file", _("&Edited files ..."), lambda: self.show_edited_files(always=True)),
@@ -202,7 +202,7 @@ class Shell(QWidget):
                 ("backup", "shield", _("Back up to a &USB stick ..."), self.show_stick_backup),
                 ("lock", "lock", _("&Lock") + "\tCtrl+L", lambda: self.leave_requested.emit("lock")),
             ]
-        header = Header(person.name, entries, (self._hands.button, self.status))
+        header = ShellHeader(person.name, entries, (self._hands.button, self.status))
         self.status.clicked.connect(self._on_status_clicked)
         header.menu.toggled.connect(self._fit_sidebar)
         header.back.clicked.connect(self.go_back)
@@ -499,7 +499,7 @@ class Shell(QWidget):
         await self.session.sign_checkpoint()
         status = await self.session.status()
         self.show_node_status(status)
-        work = await load_own_work(self.session, status)
+        work = await load_user_writes(self.session, status)
         if self._edited.count:  # they may have been submitted
             self.tasks.start(self._edited.load(), key="edited")
         self._show_status(work)
@@ -575,7 +575,7 @@ class Shell(QWidget):
         set_cluster_clock_offset(status.ahead_ms)
         self.conditions.show_node_status(status)
 
-    def _show_status(self, work: OwnWork) -> None:
+    def _show_status(self, work: UserWrites) -> None:
         self._work = work
         state = SyncState(
             work,

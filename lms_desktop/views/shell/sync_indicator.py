@@ -25,7 +25,7 @@ Badge = tuple[str, str]
 
 
 @dataclass(frozen=True, slots=True)
-class OwnWork:
+class UserWrites:
     """The state of the user's writes.
 
     Attributes:
@@ -43,7 +43,7 @@ class OwnWork:
     unsubmitted: dict[int, str] = field(default_factory=dict)
 
 
-async def load_own_work(session: Session, status: NodeStatus) -> OwnWork:
+async def load_user_writes(session: Session, status: NodeStatus) -> UserWrites:
     """Count the user's writes that are not yet durable, and the work that a student has not submitted."""
     outbox = await session.outbox()
     replica_count = await min_replica_count(session, outbox, status)
@@ -52,7 +52,7 @@ async def load_own_work(session: Session, status: NodeStatus) -> OwnWork:
     accepted = sum(item.accepted for item in items)
     rejected = len(await submit.list_rejected_submissions(session, outbox))
     rejected += sum(notice.is_for_submission for notice in await load_author_notices(session))
-    return OwnWork(len(items) - accepted, accepted, rejected, replica_count, titles)
+    return UserWrites(len(items) - accepted, accepted, rejected, replica_count, titles)
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +66,7 @@ class SyncState:
         open_assignment: The assignment that the current page shows.
     """
 
-    work: OwnWork
+    work: UserWrites
     node: NodeStatus | None
     is_connected: bool
     has_lost_changes: bool

@@ -23,7 +23,7 @@ from lms_desktop.resources import resource
 from lms_desktop.school.courses.materials import MaterialRow, list_unread_materials
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.shell.sync_indicator import OwnWork
+from lms_desktop.views.shell.sync_indicator import UserWrites
 from lms_desktop.views.signin.signin import LockView
 from tests.support.files.pdf_text import page_text
 from tests.support.polling import eventually
@@ -280,9 +280,9 @@ def test_interrupted_submission_is_listed_and_resumes_at_next_sign_in(open_app) 
 def test_status_distinguishes_unreplicated_from_queued_items(mia: Actor) -> None:
     shell = mia.window.shell
     shell.tasks.cancel()
-    shell._show_status(OwnWork(accepted=2))
+    shell._show_status(UserWrites(accepted=2))
     assert shell.status.text().strip() == "2 items syncing"
-    shell._show_status(OwnWork(pending=1, accepted=2))
+    shell._show_status(UserWrites(pending=1, accepted=2))
     assert shell.status.text().strip() == "1 item waiting to sync"
 
 

@@ -10,7 +10,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.protocol.local import QuorumShortfall
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.shell.sync_indicator import OwnWork
+from lms_desktop.views.shell.sync_indicator import UserWrites
 from lms_desktop.views.signin.signin import SignInView
 from lms_desktop.views.widgets.dialogs import Dialog, line_edit
 from lms_desktop.views.widgets.notifications import Notifier, ToastAction
@@ -112,7 +112,7 @@ def test_window_messages_move_no_control_and_undo_takes_the_place_of_none(open_a
     shell.show_node_status(offline)
     window.catch_up.show_status(replace(status, catch_up_percent=40))
     window.shutdown_guard.set_message("Keep this computer on.", "danger")
-    shell._show_status(OwnWork(pending=12))
+    shell._show_status(UserWrites(pending=12))
     assert controls.moved() == []
     assert screen_rect(undo) == undo_rect
     assert shell.status_banner.isVisible()
