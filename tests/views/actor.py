@@ -85,6 +85,13 @@ class Actor:
         """The current page."""
         return current_page(self.window)
 
+    def open_tab(self, name: str, title: str) -> None:
+        """Wait until the tab widget with this object name shows a tab with this title, and select it."""
+        tabs = self.find(name)
+        (index,) = (index for index in range(tabs.count()) if tabs.tabText(index) == title)
+        self.run.until(lambda: tabs.isTabVisible(index))
+        tabs.setCurrentIndex(index)
+
     def freeze_page(self) -> Any:
         """Stop the current page from reloading and return it, so that a test can supply its data."""
         page = self.page

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator
 
 import pytest
+from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QFileDialog
 
@@ -187,12 +188,21 @@ def test_class_continues_without_the_leader_and_waits_without_a_majority(
     step_button = find(launcher, "tour.power")
     press(run, launcher, "tour.ask")
     press(run, mia, "demo.next")  # skips the tutor
+    power = find(launcher, f"machine.{first.name}.power")
+    assert launcher.focusWidget() is power
+    assert f"Computer {first.name} is the leader. Press" in picture.story.text()
+    run(watcher.poll())
+    assert not watcher.off, "the user presses the button herself"
+    QTest.keyClick(power, Qt.Key.Key_Return)
     run.until(lambda: launcher.tour.done == {tour.POWER_OFF})
     second = watcher.leader
     assert second.term > first.term
-    assert launcher.focusWidget() is step_button, "another key press must not reach a different button"
-    assert f"{second.name} won election {second.term}." in picture.events.text()
-    assert f"Class continues without computer {first.name}" in picture.headline.text()
+    assert launcher.focusWidget() is power, "another key press must not reach a different button"
+    seconds = watcher.elections[-1].failover.seconds
+    assert f"{second.name} won the election {seconds:.2f} s later" in picture.story.text()
+    assert (
+        picture.lab.health.sentence == f"Running without {first.name}. One more failure would stop syncing."
+    )
     step_button.click()
     assert mia.step is tour.READ
     run(wait_for_render(mia), timeout_s=None)
@@ -205,18 +215,19 @@ def test_class_continues_without_the_leader_and_waits_without_a_majority(
 
     lost = mia.node.name
     press(run, launcher, f"machine.{lost}.power")
-    run.until(lambda: "no majority" in picture.headline.text())
-    assert not launcher.windows
+    run.until(lambda: "no majority" in picture.story.text())
+    run.until(lambda: not launcher.windows)
     assert f"Closed with computer {lost}" in launcher.captions["mia"].text()
     press(run, launcher, "launcher.student")
     last = window_of(run, launcher, "mia").node.name
     assert last not in (first.name, lost)
 
     press(run, launcher, f"machine.{last}.power")
-    run.until(lambda: "Every computer is off" in picture.headline.text())
+    run.until(lambda: "Every computer is off" in picture.story.text())
     press(run, launcher, "launcher.student")
     assert launcher.messages.history[-1].hint == "Power one on first."
     for name in (first.name, last):
         press(run, launcher, f"machine.{name}.power")
-    run.until(lambda: f"Class continues without computer {lost}" in picture.headline.text())
+    run.until(lambda: picture.lab.health.headline == f"Running without {lost}.")
+    assert watcher.elections[-1].failover is None, "the time without a majority is not a failover"
     assert not [message for message in launcher.messages.history if message.is_persistent]

@@ -11,6 +11,7 @@ from lms_desktop.client.connection.link import Link
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, NodeUnreachableError
 from lms_desktop.client.files import printouts
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.machines.lab_health import VOTER_ROLES, Lab, observe_lab
 from lms_desktop.client.machines.updates import UpdateProgress, load_update_progress
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.config import MAX_SEEDS, Provisioning, Seed
@@ -54,11 +55,11 @@ from lms_desktop.school.machines.machines import (
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.keyring import derive_join_keys, generate_join_token
 from lms_desktop.trust.primitives import random_bytes
+from lms_desktop.trust.receipts import is_durably_replicated
 from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, StudyTask, TutorAnswer, TutorQuestion
 from lms_desktop.trust.voter_chain import voter_pin
 
 TUTOR_STATE_TIMEOUT_S = 5.0
-VOTER_ROLES = ("leader", "voter")
 DAY_MS = 24 * 60 * 60 * 1000
 SAMPLE_QUESTION = N_("Where does a river begin?")
 SAMPLE_WAIT_MS = 2_000
@@ -133,6 +134,11 @@ class MachinesOverview:
         return tuple(row for row in self.machines if row.active)
 
     @property
+    def lab(self) -> Lab:
+        """The members' states, for `assess_lab`."""
+        return observe_lab(self.machines, self.status)
+
+    @property
     def online_storage(self) -> set[int]:
         """The IDs of the storage nodes that are online."""
         return {row.machine for row in self.members if row.storage_node and row.online}
@@ -174,6 +180,26 @@ async def load_overview(session: Session, *, include_tutors: bool = True) -> Mac
         access.machine if access.gateway_enabled else None,
         tuple(await session.query(list_replaced_machines)),
     )
+
+
+async def load_lab(session: Session) -> Lab:
+    """Return `MachinesOverview.lab` alone, which is cheap enough to poll."""
+    machines = (await session.link.call(ListMachines())).machines
+    return observe_lab(machines, await session.status())
+
+
+async def find_awaited_storage_node(session: Session) -> str:
+    """Return the name of a storage node that must be turned on before received work is durable, or ""."""
+    try:
+        machines = (await session.link.call(ListMachines())).machines
+    except (NodeUnreachableError, NodeRequestError):
+        return ""
+    voters = {row.machine for row in machines if row.role in VOTER_ROLES}
+    others = [row for row in machines if row.active and row.storage_node and not row.is_local]
+    online = {row.machine for row in others if row.online}
+    if is_durably_replicated(len(voters), online, online & voters):
+        return ""
+    return min((row.name for row in others if not row.online), default="")
 
 
 async def load_free_space(session: Session) -> dict[int, int]:

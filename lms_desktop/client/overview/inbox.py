@@ -43,7 +43,7 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.decryption import find_conflicting_version
 from lms_desktop.client.submissions.unread_assignments import UnreadAssignment, load_unread_assignments
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.protocol.local import ItemState, OutboxItem
+from lms_desktop.protocol.local import ItemState, MachineInfo, OutboxItem
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.discussions.listing import (
@@ -96,6 +96,7 @@ MAX_QUESTIONS = 20
 MAX_UNGROUPED = 5  # More new materials or assignments in one course become a single item.
 SYNC_NOTICE_DELAY_MS = 60_000  # Commands that sync within this time are not reported.
 OFFLINE_NOTICE_DELAY_MS = 7 * DAY_MS
+STORAGE_NOTICE_DELAY_MS = 5 * 60_000  # long enough for a restart
 
 KIT_NOTICE_TTL_MS = 90 * DAY_MS  # The kit may be used during the holidays.
 CONFLICT_NOTICE_TTL_MS = 7 * DAY_MS  # Unresolved conflicts stop being reported after this.
@@ -134,6 +135,7 @@ class InboxKind(StrEnum):
     COPY_COURSE = "copy_course"
     BACKUP = "backup"
     MACHINE = "machine"
+    STORAGE_OFF = "storage_off"
     ALARM = "alarm"
     RECOVERY_KIT = "recovery_kit"
 
@@ -788,6 +790,29 @@ async def _recovery_kit_items(session: Session) -> list[InboxItem]:
     ]
 
 
+def list_offline_items(members: Sequence[MachineInfo], now: int) -> list[InboxItem]:
+    """Report storage nodes that are off for longer than a restart, and workstations after a week."""
+    items = []
+    for machine in members:
+        if machine.online or machine.guest:
+            continue
+        seen = machine.last_seen_ms  # None if it has been off since before this computer started
+        if machine.storage_node and (seen is None or now - seen > STORAGE_NOTICE_DELAY_MS):
+            kind = InboxKind.STORAGE_OFF
+            title = _("The storage computer {name} is offline")
+        elif seen is not None and now - seen > OFFLINE_NOTICE_DELAY_MS:
+            kind = InboxKind.MACHINE
+            title = _("{name} has been offline for more than a week")
+        else:
+            continue
+        # `seen` is estimated anew for each request. Rounding it keeps one outage from being reported twice.
+        key = (kind, machine.machine, (seen or 0) // STORAGE_NOTICE_DELAY_MS)
+        items.append(
+            InboxItem(kind, key, title.format(name=machine.name), _("Computers"), seen or 0, machine.machine)
+        )
+    return items
+
+
 async def _administrator_items(session: Session) -> list[InboxItem]:
     items = []
     cluster = await load_overview(session, include_tutors=False)
@@ -801,15 +826,7 @@ async def _administrator_items(session: Session) -> list[InboxItem]:
                 subtitle,
             )
         )
-    now = time.time_ns() // 1_000_000
-    for machine in cluster.machines:
-        seen = machine.last_seen_ms
-        if machine.online or machine.guest or not machine.active or seen is None:
-            continue
-        if now - seen > OFFLINE_NOTICE_DELAY_MS:
-            title = _("{name} has been offline for more than a week").format(name=machine.name)
-            key = (InboxKind.MACHINE, machine.machine, seen)
-            items.append(InboxItem(InboxKind.MACHINE, key, title, _("Computers"), seen, machine.machine))
+    items += list_offline_items(cluster.members, time.time_ns() // 1_000_000)
     try:
         state = await backup_api.get_backup_state(session)
     except NodeRequestError:  # The node runs another version, which the Computers page reports.

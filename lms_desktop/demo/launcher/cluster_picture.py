@@ -1,39 +1,22 @@
-"""The live picture of the cluster: who leads, in which term, and the end of each node's log.
-
-Everything that is painted is also stated by a label, for screen readers. Nothing is animated.
-"""
+"""The launcher's view of the cluster: the lab's picture, and each node's log and power button."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from typing import Final
 
-from PySide6.QtCore import QPointF, QRect, QRectF, Qt
-from PySide6.QtGui import QColor, QPainter, QPainterPath, QPaintEvent, QPen
+from PySide6.QtCore import QRectF, Qt
+from PySide6.QtGui import QColor, QPainter, QPaintEvent, QPen
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.demo.launcher.cluster_watcher import MAX_EVENTS, ClusterWatcher, WatchedNode
-from lms_desktop.i18n import N_, _, format_integer, ngettext
-from lms_desktop.views.widgets.common import (
-    Banner,
-    Card,
-    button,
-    hbox,
-    label,
-    pill,
-    relabel,
-    restyle,
-    vbox,
-    wrap_layout,
-)
+from lms_desktop.demo.launcher.cluster_watcher import ClusterWatcher, WatchedNode
+from lms_desktop.i18n import _, format_decimal, format_integer, ngettext
+from lms_desktop.views.machines.lab_picture import LabView
+from lms_desktop.views.widgets.common import Banner, Card, button, hbox, label, relabel, restyle, vbox
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.theme import theme
 
-ROW_HEIGHT: Final = 70
-DISC_RADIUS: Final = 23
-LINK_REACH: Final = 20
-"""How far left of the discs the link between two neighbours bends, in pixels."""
 LOG_CELLS: Final = 10
 LOG_STEP: Final = 6
 """The number of entries by which the row of log boxes shifts when it is nearly full.
@@ -41,188 +24,114 @@ LOG_STEP: Final = 6
 Shifting in steps leaves empty boxes, so that the user sees the log grow.
 """
 TERM_TONES: Final = ("accent", "success", "warning")
-ROLE_BADGES: Final = {
-    "leader": (N_("Leader"), "accent"),
-    "voter": (N_("Follower"), ""),
-    "learner": (N_("Catching up"), "warning"),
-    "off": (N_("Powered off"), "danger"),
-}
-STARTING_BADGE: Final = (N_("Starting"), "warning")
 
 
 class ClusterPicture(Card):
-    """Shows a `ClusterWatcher`. `on_power` receives the name of the computer to power off or on."""
+    """Shows a `ClusterWatcher`. `on_power` receives the name of the computer to power off or on.
+
+    Attributes:
+        story: Explains what the picture shows, or what has just happened.
+    """
 
     def __init__(self, watcher: ClusterWatcher, on_power: Callable[[str], None]) -> None:
         super().__init__(gap=8)
         self._watcher = watcher
         self._shown: object = None
-        self.term = pill("", "accent")
-        self.headline = Banner()
-        self.headline.setMinimumHeight(3 * self.fontMetrics().lineSpacing() + 22)
+        self.lab = LabView()
+        self.story = Banner()
+        self.story.setMinimumHeight(3 * self.fontMetrics().lineSpacing() + 22)
         self.rows = {name: NodeRow(watcher, name, on_power) for name in watcher.states}
-        self._diagram = _NodeDiagram(watcher)
         self.latest_change = label("", "small", wrap=True)
-        self.events = label("", wrap=True)
-        self.events.setMinimumHeight(MAX_EVENTS * self.fontMetrics().lineSpacing() + 4)
-        for text in (self.latest_change, self.events):
-            text.setAlignment(Qt.AlignmentFlag.AlignTop)
+        self.latest_change.setAlignment(Qt.AlignmentFlag.AlignTop)
         legend = _("Each box is an entry in the school's log. Its colour changes with each election.")
-        self.body.addLayout(hbox(label(_("Three computers, no server"), "section"), None, self.term))
-        self.body.addWidget(self.headline)
-        self.body.addLayout(hbox(self._diagram, vbox(*self.rows.values(), gap=0), gap=10, stretch=1))
+        self.body.addWidget(self.lab)
+        self.body.addWidget(self.story)
+        self.body.addLayout(vbox(*self.rows.values(), gap=6))
         self.body.addLayout(vbox(label(legend, "small", wrap=True), self.latest_change, gap=2))
         self.body.addStretch(1)
-        self.body.addLayout(vbox(label(_("What happened"), "strong"), self.events, gap=2))
 
-    def refresh(self, *, is_ready: bool) -> None:
-        """Show the watcher's state. Computers can be powered off once the school `is_ready`."""
+    def refresh(self, *, is_ready: bool, is_inviting: bool) -> None:
+        """Show the watcher's state.
+
+        Args:
+            is_ready: The school has been set up, so computers can be powered off.
+            is_inviting: The tour is waiting for the user to power off the leader.
+        """
         watcher = self._watcher
-        shown = (tuple(watcher.states.values()), watcher.latest_change, is_ready)
+        shown = (tuple(watcher.states.values()), watcher.latest_change, is_ready, is_inviting)
         if shown == self._shown:
             return
         self._shown = shown
-        term = max(state.term for state in watcher.states.values())
-        self.term.setText(_("Election {number}").format(number=term))
-        text, tone = describe_cluster(watcher)
-        if text != self.headline.text():
-            self.headline.set_message(text, tone)
-        events = "\n".join(watcher.events)
-        if events != self.events.text():
-            self.events.setText(events)
-            announce(self, watcher.events[-1])
+        self.lab.show_lab(watcher.lab)
+        text, tone = tell_story(watcher, is_inviting=is_inviting)
+        if text != self.story.text():
+            self.story.set_message(text, tone)
+            announce(self, text)
         change = watcher.latest_change
         self.latest_change.setText(_("Latest change: {change}").format(change=change) if change else "")
-        for row in self.rows.values():
-            row.refresh(is_ready=is_ready)
-        self._diagram.update()
+        leader = watcher.leader
+        for name, row in self.rows.items():
+            row.refresh(is_ready=is_ready, is_next=is_inviting and leader is not None and leader.name == name)
 
 
-def describe_cluster(watcher: ClusterWatcher) -> tuple[str, str]:
-    """Return a sentence on whether class can continue, and its tone."""
+def tell_story(watcher: ClusterWatcher, *, is_inviting: bool) -> tuple[str, str]:
+    """Return what a visitor should know about the cluster's state, and its tone."""
     leader = watcher.leader
     if len(watcher.off) == len(watcher.states):
         return _("Every computer is off. Nothing is lost: power two on to continue."), "warning"
     if not watcher.has_majority:
-        text = _(
-            "Two of three computers are off, so there is no majority. New work waits on the last one, "
-            "without a receipt. Power another on to continue."
-        )
+        text = _("There is no majority. New work waits on the last computer, without a receipt.")
         return text, "warning"
+    if leader is None and watcher.is_electing:
+        return _("The leader is silent, so the others hold an election ..."), "warning"
     if leader is None:
-        return _("The computers are electing a leader ...") if watcher.elections else _(
-            "Starting ..."
-        ), "accent"
-    if watcher.off:
+        return _("Three computers, no server. Starting ..."), "accent"
+    if is_inviting:
+        text = _("Computer {leader} is the leader. Press its “Power off” button, and watch the picture.")
+        return text.format(leader=leader.name), "accent"
+    failover = watcher.elections[-1].failover
+    if failover is not None and failover.lost in watcher.off:
         text = _(
-            "Class continues without computer {off}. Two of three are a majority, and {leader} is the leader."
+            "Computer {lost} lost power. {leader} won the election {seconds} s later, and class continues."
         )
-        return text.format(off=", ".join(watcher.off), leader=leader.name), "success"
-    text = _("Computer {leader} is the leader. It puts every change in order and copies it to the others.")
+        seconds = format_decimal(failover.seconds, 2)
+        return text.format(leader=leader.name, seconds=seconds, lost=failover.lost), "success"
+    text = _(
+        "There is no server. The leader, {leader}, puts every change in order and copies it to the others."
+    )
     return text.format(leader=leader.name), "accent"
 
 
 class NodeRow(QWidget):
-    """One computer's role, log and power button."""
+    """One computer's log and power button."""
 
     def __init__(self, watcher: ClusterWatcher, name: str, on_power: Callable[[str], None]) -> None:
         super().__init__()
         self._watcher = watcher
         self._name = name
-        self.role = pill()
-        self.entries = label("", "small")
         self._log = _LogStrip(watcher, name)
         self.power = button(
             _("Power off"), f"machine.{name}.power", icon_name="power", on_click=lambda: on_power(name)
         )
         widest = max(map(self.fontMetrics().horizontalAdvance, (_("Power off"), _("Power on"))))
         self.power.setMinimumWidth(widest + 60)  # the icon and the padding
-        title = label(_("Computer {name}").format(name=name), "strong")
-        summary = wrap_layout(vbox(None, hbox(title, self.role, None, self.entries), self._log, None, gap=4))
-        self.setLayout(hbox(summary, self.power, gap=12, stretch=0))
-        self.setFixedHeight(ROW_HEIGHT)
+        title = label(name, "strong")
+        title.setMinimumWidth(16)
+        self.setLayout(hbox(title, self._log, self.power, gap=12, stretch=1))
 
-    def refresh(self, *, is_ready: bool) -> None:
-        """Show the node's latest state."""
+    def refresh(self, *, is_ready: bool, is_next: bool) -> None:
+        """Show the node's latest state. The button stands out if pressing it `is_next` in the tour."""
         state = self._watcher.states[self._name]
-        role, tone = _role_badge(self._watcher, state)
-        if role != self.role.text():
-            self.role.setText(role)
-            restyle(self.role, tone=tone)
-        entries = ngettext("{n} entry", "{n} entries", state.applied).format(n=format_integer(state.applied))
-        self.entries.setText(entries)
+        restyle(self.power, kind="primary" if is_next else "")
+        self.power.setIcon(icon("power", "on_accent" if is_next else "text"))
         if state.role == "off":
             relabel(self.power, _("Power on"), _("Power on computer {name}").format(name=state.name))
         else:
             relabel(self.power, _("Power off"), _("Power off computer {name}").format(name=state.name))
-        self.power.setAccessibleDescription(f"{role}, {entries}")
+        entries = ngettext("{n} entry", "{n} entries", state.applied).format(n=format_integer(state.applied))
+        self.power.setAccessibleDescription(entries)
         self.power.setEnabled(is_ready)
         self._log.update()
-
-
-def _role_badge(watcher: ClusterWatcher, state: WatchedNode) -> tuple[str, str]:
-    if state.is_voter and not watcher.has_majority:
-        return _("Waiting"), "warning"
-    text, tone = ROLE_BADGES.get(state.role, STARTING_BADGE)
-    return _(text), tone
-
-
-class _NodeDiagram(QWidget):
-    """A disc for each node, and a link from the leader to each of its followers."""
-
-    def __init__(self, watcher: ClusterWatcher) -> None:
-        super().__init__()
-        self._watcher = watcher
-        self.setFixedSize(2 * DISC_RADIUS + 2 * LINK_REACH + 4, ROW_HEIGHT * len(watcher.states))
-
-    def paintEvent(self, event: QPaintEvent) -> None:
-        painter = QPainter(self)
-        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-        if self.isRightToLeft():
-            painter.translate(self.width(), 0)
-            painter.scale(-1, 1)
-        states = list(self._watcher.states.values())
-        leader = self._watcher.leader
-        for row, state in enumerate(states):
-            if leader is not None and state is not leader:
-                self._paint_link(painter, states.index(leader), row, is_up=state.is_voter)
-        for row, state in enumerate(states):
-            self._paint_disc(painter, self._centre(row), state, is_leader=state is leader)
-        painter.end()
-
-    def _centre(self, row: int) -> QPointF:
-        return QPointF(self.width() - DISC_RADIUS - 2, (row + 0.5) * ROW_HEIGHT)
-
-    def _paint_link(self, painter: QPainter, leader_row: int, row: int, *, is_up: bool) -> None:
-        start = self._centre(leader_row)
-        end = self._centre(row)
-        bend = QPointF(4 / 3 * (DISC_RADIUS + LINK_REACH * abs(leader_row - row) - 4), 0)
-        path = QPainterPath(start)
-        path.cubicTo(start - bend, end - bend, end)
-        if is_up:
-            painter.strokePath(path, QPen(QColor(theme.palette.accent), 2))
-        else:
-            painter.strokePath(path, QPen(QColor(theme.palette.field), 1, Qt.PenStyle.DashLine))
-
-    def _paint_disc(self, painter: QPainter, centre: QPointF, state: WatchedNode, *, is_leader: bool) -> None:
-        if is_leader:
-            fill = "accent"
-            ink = "on_accent"
-        elif state.role == "off":
-            fill = "danger_soft"
-            ink = "danger"
-        elif state.is_voter:
-            fill = "accent_soft"
-            ink = "accent"
-        else:
-            fill = "hover"
-            ink = "muted"
-        painter.setPen(Qt.PenStyle.NoPen)
-        painter.setBrush(QColor(theme.colour(fill)))
-        painter.drawEllipse(centre, DISC_RADIUS, DISC_RADIUS)
-        box = QRect(0, 0, 24, 24)
-        box.moveCenter(centre.toPoint())
-        icon("power" if state.role == "off" else "machine", ink).paint(painter, box)
 
 
 class _LogStrip(QWidget):

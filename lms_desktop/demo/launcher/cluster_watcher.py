@@ -1,22 +1,22 @@
-"""Polls the demo's nodes, and remembers elections, which are over too quickly to be watched."""
+"""Polls the demo's nodes, remembers their elections and times each failover."""
 
 import asyncio
 import contextlib
+import time
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.machines.lab_health import VOTER_ROLES, Lab, LabComputer
 from lms_desktop.demo.nodes import DemoNode
-from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.audit.audit import AuditFilter, list_audit_entries
+from lms_desktop.school.machines.machines import list_machines
 
 STATUS_TIMEOUT_S: Final = 2.0
-MAX_EVENTS: Final = 3
 MAX_ELECTIONS: Final = 50
-VOTER_ROLES: Final = ("leader", "voter")
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,18 +40,26 @@ class WatchedNode:
 
 
 @dataclass(frozen=True, slots=True)
+class Failover:
+    """The time from the power cut of the leader `lost` until a poll found its successor."""
+
+    lost: str
+    seconds: float
+
+
+@dataclass(frozen=True, slots=True)
 class SeenElection:
     """A change of leader or term.
 
     Attributes:
         after: The highest log index that was seen before it.
-        is_failover: The previous leader was off.
+        failover: Set if it followed the leader's power cut, and a majority stayed on.
     """
 
     leader: str
     term: int
     after: int
-    is_failover: bool
+    failover: Failover | None
 
 
 class ClusterWatcher:
@@ -59,17 +67,18 @@ class ClusterWatcher:
 
     Attributes:
         elections: Oldest first.
-        events: The latest power cuts and elections in words, oldest first.
         latest_change: The newest line of the audit log.
     """
 
     def __init__(self, nodes: Sequence[DemoNode]) -> None:
         self._nodes = {node.name: node for node in nodes}
         self._started: set[str] = set()
+        self._voters: set[str] = set()
         self._described_index = 0
+        self._gpu_hosts: set[str] = set()
+        self._leader_cut: tuple[str, float] | None = None  # the name and the monotonic time
         self.states = {node.name: WatchedNode(node.name) for node in nodes}
         self.elections: deque[SeenElection] = deque(maxlen=MAX_ELECTIONS)
-        self.events: deque[str] = deque(maxlen=MAX_EVENTS)
         self.latest_change = ""
 
     @property
@@ -89,6 +98,38 @@ class ClusterWatcher:
         return max(leaders, key=lambda state: state.term) if leaders and self.has_majority else None
 
     @property
+    def is_electing(self) -> bool:
+        """Whether the leader has lost power, and the others have yet to replace it."""
+        return self._leader_cut is not None
+
+    @property
+    def lab(self) -> Lab:
+        """The nodes' states. The launcher sees them from outside, so it knows at once which are off."""
+        leader = self.leader
+        computers = tuple(
+            LabComputer(
+                state.name,
+                is_on=state.role != "off",
+                is_storage=True,
+                is_voter=state.name in self._voters,
+                is_leader=state is leader,
+                is_joining=not state.is_voter,
+                is_gpu_host=state.name in self._gpu_hosts,
+            )
+            for state in self.states.values()
+        )
+        return Lab(computers, has_quorum=leader is not None)
+
+    def record_power_cut(self, name: str) -> None:
+        """Note that a node is being killed now. If it is the leader, this starts timing the failover."""
+        leader = self.leader
+        self.states[name] = replace(self.states[name], role="off")
+        if not self.has_majority:
+            self._leader_cut = None  # The wait for the user to power one on is not part of a failover.
+        elif leader is not None and leader.name == name:
+            self._leader_cut = (name, time.monotonic())
+
+    @property
     def last_index(self) -> int:
         """The length of the longest log."""
         return max(state.applied for state in self.states.values())
@@ -100,7 +141,7 @@ class ClusterWatcher:
         leader = self.leader
         if leader is not None:
             self._record_election(leader, index_before)
-            await self._load_latest_change(leader)
+            await self._load_records(leader)
 
     async def _poll_node(self, node: DemoNode) -> None:
         status = None
@@ -118,29 +159,28 @@ class ClusterWatcher:
             self._update(replace(old, role="starting"))
 
     def _update(self, state: WatchedNode) -> None:
-        was_off = self.states[state.name].role == "off"
         self.states[state.name] = state
-        if state.role == "off" and not was_off:
-            self.events.append(_("Computer {name} lost power.").format(name=state.name))
-        elif state.role != "off" and was_off:
-            self.events.append(_("Computer {name} was powered on.").format(name=state.name))
+        if state.is_voter:
+            self._voters.add(state.name)
 
     def _record_election(self, leader: WatchedNode, after: int) -> None:
-        previous = self.elections[-1] if self.elections else None
-        if previous is not None and previous.term >= leader.term:
+        if self.elections and self.elections[-1].term >= leader.term:
             return
-        is_failover = previous is not None and previous.leader in self.off
-        self.elections.append(SeenElection(leader.name, leader.term, after, is_failover))
-        self.events.append(
-            _("Computer {name} won election {number}.").format(name=leader.name, number=leader.term)
-        )
+        failover = None
+        if self._leader_cut is not None:
+            lost, cut_at = self._leader_cut
+            failover = Failover(lost, time.monotonic() - cut_at)
+            self._leader_cut = None
+        self.elections.append(SeenElection(leader.name, leader.term, after, failover))
 
-    async def _load_latest_change(self, leader: WatchedNode) -> None:
+    async def _load_records(self, leader: WatchedNode) -> None:
         if leader.applied == self._described_index:
             return
         link = self._nodes[leader.name].link
         with contextlib.suppress(ClientError, TimeoutError):
             async with asyncio.timeout(STATUS_TIMEOUT_S):
                 rows = await link.query(list_audit_entries, AuditFilter(), limits.MAX_NUMBER, 1)
+                machines = await link.query(list_machines)
             self._described_index = leader.applied
+            self._gpu_hosts = {row.name for row in machines if row.gpu_host}
             self.latest_change = rows[0].message if rows else ""

@@ -223,7 +223,7 @@ POWER_OFF: Final = TourStep(
     name="power",
     title=N_("Power off the leader"),
     summary=N_("One computer fails. The others take over."),
-    action=N_("Power off the leader"),
+    action=N_("Show the leader"),
 )
 READ: Final = WindowStep(
     name="read",

@@ -51,6 +51,7 @@ if TYPE_CHECKING:
 SIZE: Final = QSize(1180, 690)
 MIN_TWO_COLUMN_WIDTH: Final = 1000
 POLL_INTERVAL_MS: Final = 400
+ELECTION_POLL_INTERVAL_MS: Final = 20  # This limits the error in the time that a failover is said to take.
 SEED_TASK: Final = "seed"
 ROLES: Final = (
     ("teacher", INSTRUCTOR, "grading", N_("Open as &teacher"), N_("{name} teaches and grades")),
@@ -83,6 +84,7 @@ class DemoLauncherWindow(QWidget):
         self._power_cuts: dict[str, str] = {}  # the computer with which a window closed, by username
         self._seed_step = ""  # empty unless the school is being created
         self._start_index = 0  # the last log index when the user first signed in
+        self._is_inviting = False  # The tour is waiting for the user to power off the leader.
         self.watcher = ClusterWatcher(school.nodes)
         self.status = label("", "muted", wrap=True)
         self.progress = named(QProgressBar(), "launcher.progress", _("Setting up the school"))
@@ -131,7 +133,7 @@ class DemoLauncherWindow(QWidget):
         panels = self._panels = hbox(gap=16)
         panels.addLayout(vbox(self.tour, self.model, gap=12, stretch=0), 1)
         panels.addWidget(self.picture, 1)
-        page = ScrollPage(header, roles, panels, gap=12, padding=18)
+        page = self._page = ScrollPage(header, roles, panels, gap=12, padding=18)
         page.body.setStretch(2, 1)
         self.setLayout(vbox(page))
         buttons[0].setFocus()
@@ -186,7 +188,9 @@ class DemoLauncherWindow(QWidget):
 
     async def _poll(self) -> None:
         await self.watcher.poll()
-        if any(election.is_failover for election in self.watcher.elections) and not self._seed_step:
+        if not self.watcher.is_electing and self._timer.interval() != POLL_INTERVAL_MS:
+            self._timer.setInterval(POLL_INTERVAL_MS)
+        if any(election.failover for election in self.watcher.elections):
             self.tour.tick_off(POWER_OFF)
         for username, window in list(self.windows.items()):
             if not window.node.is_alive:
@@ -218,7 +222,7 @@ class DemoLauncherWindow(QWidget):
 
     def _refresh(self) -> None:
         self._open_requested_windows()
-        self.picture.refresh(is_ready=not self._seed_step)
+        self.picture.refresh(is_ready=not self._seed_step, is_inviting=self._is_inviting)
         self.model.show_encoder_download()
         self.tour.rows[POWER_OFF].button.setEnabled(not self._seed_step)
         self._accounts.setEnabled(self._can_open and bool(self.school.people))
@@ -331,17 +335,20 @@ class DemoLauncherWindow(QWidget):
         elif step in self.tour.done:
             self._start_step(NEXT_STEPS[step])
         else:
-            self._power_off_leader()
+            self._invite_power_cut()
 
-    def _power_off_leader(self) -> None:
+    def _invite_power_cut(self) -> None:
+        """Show the picture, and let the user press the button. Otherwise she would miss the election."""
         bring_to_front(self)
-        self.tour.rows[POWER_OFF].button.setFocus()
+        self._page.ensureWidgetVisible(self.picture, 0, 0)
         leader = self.watcher.leader
         if self._seed_step:
             hint = _("Try again in a moment.")
             self.messages.warning(_("The other computers are still joining."), hint=hint)
         elif leader is not None and self.school.node(leader.name).is_alive:
-            self._toggle_power(leader.name)
+            self._is_inviting = True
+            self._refresh()
+            self.picture.rows[leader.name].power.setFocus()
         else:
             self.messages.info(_("There is no leader at the moment."))
 
@@ -351,8 +358,12 @@ class DemoLauncherWindow(QWidget):
 
     async def _switch(self, node: DemoNode) -> None:
         if node.is_alive:
+            self._is_inviting = False
+            self.watcher.record_power_cut(node.name)
             await self.school.kill(node)
-            self._poll_soon()
+            self._timer.setInterval(ELECTION_POLL_INTERVAL_MS)
+            self.tasks.start(self._poll(), key="poll")  # A running poll may be waiting for that node.
+            self._refresh()
         else:
             await self.school.restart(node)
 

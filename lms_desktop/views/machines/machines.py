@@ -5,20 +5,21 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from PySide6.QtCore import QTimer
-from PySide6.QtWidgets import QSizePolicy, QWidget
+from PySide6.QtWidgets import QSizePolicy, QTabWidget, QWidget
 
 from lms_desktop.client.formatting import format_size, format_time_ago, now_ms
 from lms_desktop.client.machines import machines as api
 from lms_desktop.client.machines.updates import UpdateProgress, format_names, upgrade_rules_version
 from lms_desktop.client.session import Role
 from lms_desktop.documents.text.markup import message_to_plain_text
-from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext, pgettext
+from lms_desktop.i18n import N_, _, format_decimal, format_integer, pgettext
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import MachineInfo, NodeStatus, TutorState
 from lms_desktop.protocol.peers import RejectedConnection
 from lms_desktop.protocol.tutor import CPU_DEVICE
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.machines.lab_picture import REFRESH_INTERVAL_MS, LabView
 from lms_desktop.views.machines.language_models import ModelsDialog
 from lms_desktop.views.machines.machine_dialogs import (
     LabShutdownDialog,
@@ -31,6 +32,7 @@ from lms_desktop.views.machines.year_space import YearSpacePanel
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
     Banner,
+    Card,
     LayoutItem,
     MenuEntry,
     ScrollPage,
@@ -38,8 +40,10 @@ from lms_desktop.views.widgets.common import (
     hbox,
     label,
     menu_button,
+    named,
     set_visible,
     vbox,
+    wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
 from lms_desktop.views.widgets.layouts import FlowLayout
@@ -47,7 +51,7 @@ from lms_desktop.views.widgets.notice_area import ContentWithNotices, critical
 from lms_desktop.views.widgets.row_menu import RowMenu, menu_column
 from lms_desktop.views.widgets.tables import Column, Table
 
-REFRESH_INTERVAL_MS = 2000
+TAB_MARGINS = (0, 12, 0, 0)
 TUTOR_STATE_LABELS = {
     "ready": (N_("Running"), "success"),
     "starting": (N_("Starting"), "accent"),
@@ -113,7 +117,7 @@ def _format_tutor_problems(overview: api.MachinesOverview) -> str:
 
 
 class MachinesPage(Page):
-    """Lists the school's machines, refreshed every two seconds. Only administrators get the actions."""
+    """Shows the school's machines, refreshed every two seconds. Only administrators get the actions."""
 
     reload_on = Changes.MACHINES | Changes.SCHOOL
 
@@ -121,31 +125,31 @@ class MachinesPage(Page):
         super().__init__(context)
         self._overview: api.MachinesOverview | None = None
         self._is_administrator = context.session.person.role == Role.ADMINISTRATOR
-        self._summary = label("", "muted")
+        self.lab = LabView()
         self.space = YearSpacePanel(context)
         self._is_space_stale = False
         self.table = self._build_table()
         self.attempts = self._build_attempts_table()
         self._attempts_title = label(_("Rejected connections"), "section")
         self._tutors = TutorHostsPanel(context)
-        content = ScrollPage(
-            self._build_header(),
-            self.table,
-            self.space,
-            self._tutors,
-            8,
-            self._attempts_title,
-            self.attempts,
-            None,
-            gap=12,
-        )
+        self.tabs = self._build_tabs()
+        content = ScrollPage(self._build_header(), Card(self.lab), self.tabs, None, gap=12)
         self.set_content(ContentWithNotices(content, *self._build_notices()))
         self._timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
         self._timer.timeout.connect(self.refresh_if_idle)
         self._timer.start()
 
+    def _build_tabs(self) -> QTabWidget:
+        tabs = named(QTabWidget(), "machines.tabs", _("Tabs"))
+        named(tabs.tabBar(), "machines.tab_bar", _("Tabs"))
+        computers = vbox(self.table, self._attempts_title, self.attempts, None, gap=12, margins=TAB_MARGINS)
+        tabs.addTab(wrap_layout(computers), _("Computers"))
+        tabs.addTab(wrap_layout(vbox(self.space, None, margins=TAB_MARGINS)), _("Files by school year"))
+        tabs.addTab(self._tutors, _("Tutors"))
+        return tabs
+
     def _build_header(self) -> LayoutItem:
-        title = vbox(label(_("Computers"), "display"), self._summary, gap=2)
+        title = label(_("Computers"), "display")
         check = button(
             _("&Shutdown check"),
             "machines.shutdown_check",
@@ -345,7 +349,7 @@ class MachinesPage(Page):
     def show_machines(self, overview: api.MachinesOverview) -> None:
         """Update the tables, banners and buttons."""
         self._overview = overview
-        self._show_summary(overview)
+        self.lab.show_lab(overview.lab)
         self._show_repair_buttons(overview.status)
         self._show_warnings(overview)
         self._show_update(overview.update, is_current=not overview.status.is_cut_off)
@@ -353,21 +357,11 @@ class MachinesPage(Page):
         self.table.fit_to_rows(12)
         local = next((item.machine for item in overview.machines if item.is_local), None)
         self._tutors.show_tutors(overview.tutors, local)
+        self.tabs.setTabVisible(self.tabs.indexOf(self._tutors), bool(overview.tutors))
         self.attempts.set_rows(overview.attempts)
         self.attempts.fit_to_rows(6)
         self.attempts.setVisible(bool(overview.attempts))
         self._attempts_title.setVisible(bool(overview.attempts))
-
-    def _show_summary(self, overview: api.MachinesOverview) -> None:
-        online = sum(machine.online or machine.rolled_back for machine in overview.members)
-        storage_nodes = sum(machine.storage_node for machine in overview.members)
-        self._summary.setText(
-            ngettext(
-                "{on} of {count} online, {storage_nodes} storage computer",
-                "{on} of {count} online, {storage_nodes} storage computers",
-                storage_nodes,
-            ).format(on=online, count=len(overview.members), storage_nodes=storage_nodes)
-        )
 
     def _show_repair_buttons(self, status: NodeStatus) -> None:
         self._repair_button.setVisible(self._is_administrator and status.may_need_repair)
@@ -591,7 +585,7 @@ def format_speed(tutor: TutorState) -> str:
 
 
 class TutorHostsPanel(QWidget):
-    """A table of each GPU host's model and load. Hidden while there are none."""
+    """A table of each GPU host's model and load."""
 
     def __init__(self, context: PageContext) -> None:
         super().__init__()
@@ -626,19 +620,17 @@ class TutorHostsPanel(QWidget):
         self._hint = label(
             _("To change a GPU host's language model, sign in on that computer."), "small", wrap=True
         )
-        head = hbox(label(_("Tutors"), "section"), None, self._models, self._ask)
-        self.setLayout(vbox(head, self.table, self._hint, gap=8))
-        self.hide()
+        actions = FlowLayout(self._ask, self._models, align_left=True)
+        self.setLayout(vbox(self.table, actions, self._hint, None, gap=8, margins=TAB_MARGINS))
 
     def show_tutors(self, tutors: Sequence[TutorState], local_machine: int | None) -> None:
-        """Update the table, and hide the panel if it is empty."""
+        """Update the table and the buttons."""
         self._local = next((tutor for tutor in tutors if tutor.number == local_machine), None)
         is_administrator = self._context.session.person.role == Role.ADMINISTRATOR
         self._models.setVisible(is_administrator and self._local is not None)
         self._hint.setVisible(is_administrator and self._local is None)
         self.table.set_rows(tutors)
         self.table.fit_to_rows(6)
-        self.setVisible(bool(tutors))
 
     def _show_models(self) -> None:
         context = self._context

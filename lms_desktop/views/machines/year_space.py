@@ -1,4 +1,4 @@
-"""The part of the Computers page that shows the space left, and the space that each school year takes."""
+"""The tab of the Computers page that shows the space left, and the space that each school year takes."""
 
 from collections.abc import Sequence
 
@@ -13,7 +13,7 @@ from lms_desktop.protocol.local import MachineInfo
 from lms_desktop.school.years import utc_day
 from lms_desktop.views.machines.year_archives import ArchiveYearDialog, AttachYearDialog
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, MenuEntry, label, vbox, wrap_layout
+from lms_desktop.views.widgets.common import Banner, MenuEntry, label, vbox
 from lms_desktop.views.widgets.row_menu import RowMenu, menu_column
 from lms_desktop.views.widgets.tables import Column, Table
 
@@ -52,9 +52,10 @@ class YearSpacePanel(QWidget):
         )
         if is_administrator:
             RowMenu(self.table, "machines.years", self._list_actions)
-        self._years = wrap_layout(vbox(8, label(_("Files by school year"), "section"), self.table, gap=12))
-        self._years.hide()
-        self.setLayout(vbox(self._free_space, self._years, gap=12))
+        self.table.hide()
+        self._no_years = label(_("Files are counted by year once the school has terms."), "muted", wrap=True)
+        self._no_years.hide()
+        self.setLayout(vbox(self.table, self._no_years, self._free_space, gap=12))
 
     async def load(self, machines: Sequence[MachineInfo]) -> None:
         """Measure the space. This takes seconds in a large school, or while a storage node is off."""
@@ -62,7 +63,8 @@ class YearSpacePanel(QWidget):
         years = await load_year_space(session)
         self.table.set_rows(years)
         self.table.fit_to_rows(10)
-        self._years.setVisible(bool(years))
+        self.table.setVisible(bool(years))
+        self._no_years.setVisible(not years)
         by_machine = await load_free_space(session)
         free = [(row.name, by_machine[row.machine]) for row in machines if row.machine in by_machine]
         sizes = ", ".join(f"{name} ({format_size(size)})" for name, size in free)

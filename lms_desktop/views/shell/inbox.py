@@ -57,6 +57,7 @@ KIND_LABELS = {
     InboxKind.COPY_COURSE: (N_("New year"), "accent"),
     InboxKind.BACKUP: (N_("Backup"), "danger"),
     InboxKind.MACHINE: (N_("Computer"), "warning"),
+    InboxKind.STORAGE_OFF: (N_("Computer"), "warning"),
     InboxKind.RECOVERY_KIT: (N_("Security"), "warning"),
     InboxKind.ALARM: (N_("Alert"), "danger"),
 }
@@ -68,6 +69,7 @@ _KINDS_WITH_OWN_CARD = (
     InboxKind.QUESTION,
     InboxKind.PENDING_REWRAP,
     InboxKind.BACKUP,
+    InboxKind.STORAGE_OFF,
 )
 
 
@@ -130,6 +132,7 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
         InboxKind.COPY_COURSE: course,
         InboxKind.BACKUP: Route("backup"),
         InboxKind.MACHINE: Route("machines"),
+        InboxKind.STORAGE_OFF: Route("machines"),
         InboxKind.ALARM: Route("machines"),
     }.get(item.kind)
 

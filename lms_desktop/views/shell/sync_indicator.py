@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client.audit.rejections import load_author_notices
+from lms_desktop.client.machines.machines import find_awaited_storage_node
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import submit, unsubmitted
 from lms_desktop.i18n import _, ngettext
@@ -17,7 +18,7 @@ from lms_desktop.views.submissions.sync_status import (
     offline_badge,
     stored_text,
 )
-from lms_desktop.views.widgets.common import named, relabel, restyle
+from lms_desktop.views.widgets.common import escape_mnemonics, named, relabel, restyle
 from lms_desktop.views.widgets.icons import icon
 
 Badge = tuple[str, str]
@@ -33,6 +34,7 @@ class UserWrites:
         accepted: How many it has received, but not yet stored durably.
         rejected: How many submissions it has rejected.
         replica_count: See `min_replica_count`.
+        awaited: A storage node that is off, and for which the accepted writes wait. Otherwise empty.
         unsubmitted: The titles of the assignments with unsubmitted work, by ID.
     """
 
@@ -41,6 +43,7 @@ class UserWrites:
     rejected: int = 0
     replica_count: int = 0
     unsubmitted: dict[int, str] = field(default_factory=dict)
+    awaited: str = ""
 
 
 async def load_user_writes(session: Session, status: NodeStatus) -> UserWrites:
@@ -52,7 +55,8 @@ async def load_user_writes(session: Session, status: NodeStatus) -> UserWrites:
     accepted = sum(item.accepted for item in items)
     rejected = len(await submit.list_rejected_submissions(session, outbox))
     rejected += sum(notice.is_for_submission for notice in await load_author_notices(session))
-    return UserWrites(len(items) - accepted, accepted, rejected, replica_count, titles)
+    awaited = await find_awaited_storage_node(session) if accepted else ""
+    return UserWrites(len(items) - accepted, accepted, rejected, replica_count, titles, awaited)
 
 
 @dataclass(frozen=True, slots=True)
@@ -149,6 +153,8 @@ def _submission_status(state: SyncState) -> Badge | None:
         return text.format(n=work.rejected), "danger"
     if work.unsubmitted and state.open_assignment in (None, *work.unsubmitted):
         return _("Not submitted yet"), "warning"
+    if work.awaited:
+        return _("Received. {name} is off").format(name=escape_mnemonics(work.awaited)), "warning"
     if work.accepted:
         text = ngettext("{n} item syncing", "{n} items syncing", work.accepted)
         return text.format(n=work.accepted), "warning"

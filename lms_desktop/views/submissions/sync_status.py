@@ -20,6 +20,7 @@ from lms_desktop.client.files.user_folder import with_restart_warning
 from lms_desktop.client.formatting import format_deadline, format_time_ago, now_ms
 from lms_desktop.client.key_sharing.rewrap import list_pending_rewraps
 from lms_desktop.client.key_sharing.rewrap_requests import request_rewraps
+from lms_desktop.client.machines.machines import find_awaited_storage_node
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import unsubmitted, working_copies
 from lms_desktop.client.submissions.submit import SubmissionProgress, list_pending_uploads
@@ -160,16 +161,25 @@ def sync_state_text(item: OutboxItem) -> str:
     return text
 
 
-def pending_items_hint(items: Sequence[PendingItem], *, can_switch_off: bool = False) -> str:
+def pending_items_hint(
+    items: Sequence[PendingItem], *, can_switch_off: bool = False, awaited: str = ""
+) -> str:
     """Explain what happens next to pending items and what the user needs to do.
 
     Args:
         can_switch_off: Leaving the computer on would not help, and it keeps its disk.
+        awaited: The name of a storage computer that is off, and for which received work waits.
     """
     if can_switch_off:
         return _("You can switch this computer off. Your changes sync when it is on again with the others.")
     lines = []
-    if any(item.accepted for item in items):
+    if awaited:
+        text = _(
+            "Received work already counts. It gets one more copy when {name} is turned on again. "
+            "Leave this computer on, and tell your instructor that {name} is off."
+        )
+        lines.append(text.format(name=awaited))
+    elif any(item.accepted for item in items):
         lines.append(
             _("Received work already counts. Keep this computer on until it has synced to one more computer.")
         )
@@ -329,7 +339,9 @@ class SyncStatusDialog(Dialog):
         self._offline_banner.set_message(status.offline_message, "warning")
         self._rejected_banner.set_message(rejected, "danger")
         is_alone = status.is_alone and self._session.person.role is not Role.STUDENT
-        self._hint.setText(pending_items_hint(items, can_switch_off=is_alone))
+        has_accepted = any(item.accepted for item in items)
+        awaited = await find_awaited_storage_node(self._session) if has_accepted else ""
+        self._hint.setText(pending_items_hint(items, can_switch_off=is_alone, awaited=awaited))
         self._table.set_rows(items)
         self._table.fit_to_rows(5)
         self._table.setVisible(bool(items))

@@ -5,6 +5,7 @@ import pytest
 from lms_desktop.client.audit import audit
 from lms_desktop.client.errors import CommandRejectedError, NodeRequestError
 from lms_desktop.client.machines import machines
+from lms_desktop.client.machines.lab_health import VOTER_ROLES
 from lms_desktop.client.overview.dashboard import load_administrator_overview
 from lms_desktop.protocol.local import ItemState, MachineInfo, StopNode
 from lms_desktop.school.audit.audit import AuditFilter
@@ -29,7 +30,7 @@ async def current_leader(lab: Classroom) -> int | None:
 
 async def has_online_voters(lab: Classroom, count: int) -> bool:
     page = await machines.load_overview(lab.admin)
-    return [row.online for row in page.machines if row.role in machines.VOTER_ROLES] == [True] * count
+    return [row.online for row in page.machines if row.role in VOTER_ROLES] == [True] * count
 
 
 @async_test
@@ -50,9 +51,7 @@ async def test_storage_node_tagging_and_permanent_removal(lab: Classroom) -> Non
     row = await row_of(lab, "B")
     assert (row.role, row.online) == ("removed", False)
     dashboard = await load_administrator_overview(lab.admin)
-    assert (dashboard.machines, dashboard.machines_online, dashboard.storage_nodes) == (2, 2, 2), (
-        "a removed machine must not be counted"
-    )
+    assert [computer.name for computer in dashboard.lab.computers] == ["A", "C"]
     leader = await eventually(lambda: current_leader(lab))
     with pytest.raises(NodeRequestError, match="Stop using it for storage"):  # That would lose the quorum.
         await machines.remove_machine(lab.admin, machine=leader)

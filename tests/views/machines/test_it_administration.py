@@ -107,7 +107,7 @@ def test_rolled_back_machine_is_not_shown_as_offline(ines: Actor) -> None:
         "Rolled back",
         "Offline",
     ]
-    assert ines.page._summary.text().startswith("2 of 3 on")
+    assert "B: Needs a repair. C: Offline" in ines.page.lab.picture.accessibleName()
 
 
 def test_guest_file_that_would_trust_one_computer_gets_a_warning(ines: Actor, monkeypatch) -> None:
@@ -281,6 +281,7 @@ def test_non_durable_work_shows_keep_on_banner(ines: Actor) -> None:
 @pytest.mark.usefixtures("tutor_host")
 def test_tutor_host_answers_sample_question(ines: Actor) -> None:
     ines.press("nav.machines")
+    ines.open_tab("machines.tabs", "Tutors")
     assert [tutor.machine for tutor in ines.find("machines.tutors").rows.rows] == ["A"]
     ines.press_keys("Alt+Q")
     dialog = ines.dialog("sample")
@@ -333,6 +334,7 @@ def test_spare_storage_computer_is_on_standby_once_it_has_the_files(ines: Actor)
 
 def test_computers_page_shows_the_space_left(ines: Actor) -> None:
     ines.press("nav.machines")
+    ines.open_tab("machines.tabs", "Files by school year")
     ines.wait_for_text("Space left for files: ")
 
 

@@ -62,6 +62,7 @@ def test_administrator_downloads_resumes_switches_and_removes_a_model(
         ines.wait_until(ines.find("models.test").isEnabled)
 
     ines.press("nav.machines")
+    ines.open_tab("machines.tabs", "Tutors")
     press("machines.models")
     dialog = ines.dialog("models")
     wait_for_job()
@@ -120,6 +121,7 @@ def test_administrator_is_asked_before_the_larger_original_is_downloaded(
     offer_only_the_original(hub, tmp_path)
     ines = open_app("A").sign_in("ines")
     ines.press("nav.machines")
+    ines.open_tab("machines.tabs", "Tutors")
     ines.press("machines.models", settle=False)
     dialog = ines.dialog("models")
     ines.wait_until(ines.find("models.test").isEnabled)

@@ -34,6 +34,7 @@ from tests.views.actor import Actor
 
 
 def choose_year_action(actor: Actor, year_id: int, name: str) -> None:
+    actor.open_tab("machines.tabs", "Files by school year")
     table = actor.find("machines.years")
     table.select(year_id)
     QTest.keyClick(table, Qt.Key.Key_Return)
@@ -62,7 +63,6 @@ def test_archiving_outlasts_the_lock_and_one_course_can_be_attached(
     def freed_bytes() -> int:
         return sum(row.freed_bytes for row in ines.page.space.table.rows.rows)
 
-    ines.wait_until(lambda: ines.page.space.table.isVisible())
     choose_year_action(ines, year.id, "archive")
     assert find_label_problems(ines.dialog("year_archive")) == []
     ines.press("year_archive.ok", settle=False)

@@ -221,7 +221,7 @@ def test_killed_machine_shows_offline_until_restarted(ines: Actor, school) -> No
 
     ines.run(school.kill(machine))
     ines.wait_until(lambda: not is_online("C"))
-    ines.wait_for_text("2 of 3 online")
+    ines.wait_for_text("Running without C.")
     ines.run(school.restart(machine))
     ines.wait_until(lambda: is_online("C"))
 

@@ -3,6 +3,7 @@
 import hashlib
 from pathlib import Path
 
+import pytest
 from msgspec.structs import replace
 from PySide6.QtWidgets import QPlainTextEdit, QPushButton
 
@@ -11,6 +12,7 @@ from lms_desktop.client.autosaves.synced_autosaves import encrypt_value
 from lms_desktop.client.courses import course
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.machines.machines import find_awaited_storage_node
 from lms_desktop.client.submissions.answer_autosaves import DIVIDER, AnswerAutosave, TypedAnswer
 from lms_desktop.client.submissions.typed_answers import load_typed_answer
 from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState
@@ -23,6 +25,7 @@ from lms_desktop.trust.receipts import FileEntry
 from tests.e2e.lab import sign_in
 from tests.support.courses.workspaces import save
 from tests.support.grades.partners import submit_pair_work
+from tests.support.polling import eventually
 from tests.views.actor import Actor, OpenApp
 from tests.views.navigation import navigate, sign_out
 from tests.views.sample_courses import publish
@@ -269,3 +272,19 @@ def test_signing_out_does_not_submit_without_a_required_file(open_app: OpenApp) 
     type_instead_of_uploading(zofia, required_files=(RequiredFile(("*.txt",)), RequiredFile(("*.py",))))
     zofia.press("submission.attach")
     expect_no_submission_at_sign_out(zofia)
+
+
+@pytest.mark.usefixtures("cluster")
+def test_a_student_is_told_which_computer_her_work_waits_for(open_app) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    session = zofia.window.session
+    start_typing(zofia)
+    zofia.wait_for_text("Saved. You can continue on any computer.")
+    assert zofia.run(find_awaited_storage_node(session)) == ""
+    zofia.run(zofia.school.kill(zofia.school.node("B")))
+    zofia.run(eventually(lambda: find_awaited_storage_node(session)))
+    zofia.run(zofia.page.submit_work())
+    status = zofia.find("header.status")
+    zofia.wait_until(lambda: "B is off" in status.text())
+    zofia.press("header.status", settle=False)
+    zofia.wait_for_text("when B is turned on again")

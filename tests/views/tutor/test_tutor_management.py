@@ -205,6 +205,7 @@ def test_computers_page_shows_each_tutors_device(open_app) -> None:
         for number, device in enumerate(("NVIDIA GeForce RTX 4060 Ti", "cpu", ""), 1)
     )
     ines.freeze_page().show_machines(replace(overview, tutors=tutors))
+    ines.open_tab("machines.tabs", "Tutors")
     model = ines.find("machines.tutors").model()
     assert [model.index(row, 2).data() for row in range(3)] == ["NVIDIA GeForce RTX 4060 Ti", "CPU", ""]
 

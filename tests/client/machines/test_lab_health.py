@@ -1,0 +1,96 @@
+"""The sentence about the lab, and the notifications about computers that are off."""
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.client.machines.lab_health import LabHealth, LabState, assess_lab, observe_lab
+from lms_desktop.client.overview.inbox import InboxKind, list_offline_items
+from lms_desktop.protocol.local import MachineInfo, NodeStatus
+from lms_desktop.school.deadlines import DAY, MINUTE
+
+STATUS = NodeStatus("voter", 1, 1, 5, 5, b"", b"", 0, True, ())
+
+
+def machine(name: str, role: str, *, is_storage: bool = True, is_on: bool = True) -> MachineInfo:
+    return MachineInfo(
+        1, name, is_on, None, role, 5, 0, "1", "h", 1, 2, is_storage, 0, 0, False, False, False, 1
+    )
+
+
+def assess(voters: str, off: str = "", standby: str = "", status: NodeStatus = STATUS) -> LabHealth:
+    """Assess a lab whose storage nodes have one letter each."""
+    machines = [machine(name, "voter", is_on=name not in off) for name in voters]
+    machines += [machine(name, "learner", is_on=name not in off) for name in standby]
+    return assess_lab(observe_lab(machines, status))
+
+
+@pytest.mark.parametrize(
+    ("voters", "off", "standby", "state", "words"),
+    [
+        ("A", "", "", LabState.SINGLE_COMPUTER, "Everything is on this computer."),
+        ("AB", "", "", LabState.NO_REDUNDANCY, "With three storage computers"),
+        ("A", "", "BC", LabState.NO_REDUNDANCY, "have caught up"),
+        ("ABC", "", "", LabState.HEALTHY, "if any computer fails"),
+        ("ABCDE", "", "", LabState.HEALTHY, "if any 2 computers fail"),
+        ("ABC", "B", "", LabState.AT_RISK, "Running without B. One more failure would stop syncing."),
+        ("ABC", "D", "D", LabState.DEGRADED, "Running without D. Class would continue"),
+        ("ABCDE", "B", "", LabState.DEGRADED, "Running without B. Class would continue"),
+        ("ABCDE", "BD", "", LabState.AT_RISK, "Running without B, D. One more failure"),
+        ("AB", "B", "", LabState.STOPPED, "Turn on B,"),
+        ("ABC", "BC", "D", LabState.STOPPED, "Turn on B or C,"),
+        ("ABC", "ABC", "", LabState.STOPPED, "Turn on 2 of these: A, B, C,"),
+    ],
+)
+def test_the_sentence_counts_the_failures_that_the_voters_can_survive(
+    voters: str, off: str, standby: str, state: LabState, words: str
+) -> None:
+    health = assess(voters, off, standby)
+    assert health.state is state
+    assert words in health.sentence
+
+
+def test_workstations_and_removed_computers_that_are_off_are_normal() -> None:
+    machines = [machine(name, "voter") for name in "ABC"]
+    machines += [
+        machine("PC", "learner", is_storage=False, is_on=False),
+        machine("Old", "removed", is_on=False),
+    ]
+    assert assess_lab(observe_lab(machines, STATUS)).state is LabState.HEALTHY
+
+
+def test_a_lab_without_a_leader_is_not_called_running() -> None:
+    assert assess("ABC", "A", status=replace(STATUS, quorum=False)).state is LabState.ELECTING
+
+
+def test_a_removed_computer_does_not_judge_the_others() -> None:
+    assert (
+        assess("ABC", "ABC", status=replace(STATUS, role="removed", quorum=False)).state is LabState.CUT_OFF
+    )
+
+
+@pytest.mark.parametrize("fault", [{"diverged_at": 4}, {"rolled_back": True, "online": False}])
+def test_a_voter_that_needs_a_repair_is_no_reserve(fault: dict[str, object]) -> None:
+    machines = [machine("A", "leader"), replace(machine("B", "voter"), **fault), machine("C", "voter")]
+    health = assess_lab(observe_lab(machines, STATUS))
+    assert health.state is LabState.AT_RISK
+    assert health.advice == "Use “Repair the school” on B."
+
+
+@pytest.mark.parametrize(
+    ("is_storage", "silent_ms", "kinds"),
+    [
+        (True, MINUTE, []),
+        (True, 10 * MINUTE, [InboxKind.STORAGE_OFF]),
+        (True, None, [InboxKind.STORAGE_OFF]),
+        (False, DAY, []),
+        (False, None, []),
+        (False, 8 * DAY, [InboxKind.MACHINE]),
+    ],
+)
+def test_a_storage_computer_is_reported_long_before_a_workstation(
+    is_storage: bool, silent_ms: int | None, kinds: list[InboxKind]
+) -> None:
+    now = 100 * DAY
+    off = machine("B", "learner", is_storage=is_storage, is_on=False)
+    off = replace(off, last_seen_ms=None if silent_ms is None else now - silent_ms)
+    assert [item.kind for item in list_offline_items([off], now)] == kinds
