@@ -256,7 +256,7 @@ def test_app_module_has_no_heavy_imports() -> None:
 
 
 def test_the_dashboard_imports_fsrs_only_when_there_are_results() -> None:
-    assert "fsrs" not in modules_after("import lms_desktop.views.dashboard")
+    assert "fsrs" not in modules_after("import lms_desktop.views.dashboard.student")
 
 
 def test_one_module_launches_subprocesses() -> None:

@@ -15,6 +15,7 @@ from lms_desktop.client.class_setup import class_setup
 from lms_desktop.client.class_setup.class_teachers import omit_unneeded_classes
 from lms_desktop.client.cohorts.cohorts import load_cohorts
 from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.machines.lab_health import Lab, LabComputer
 from lms_desktop.client.overview import dashboard
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.demo.content.terms import define_terms
@@ -118,7 +119,9 @@ def test_from_the_first_launch_to_an_assignment_for_thirty(teacher: CountingActo
     (course_id,) = (row.course for row in teacher.run(list_courses(session)) if not row.is_class_page)
     teacher.find(f"dashboard.new_assignment.{course_id}")
     overview = teacher.run(dashboard.load_administrator_overview(session))
-    teacher.page.show_overview(dataclasses.replace(overview, machines=2), ())
+    teacher.page.show_overview(
+        dataclasses.replace(overview, lab=Lab((LabComputer("A"), LabComputer("B")))), ()
+    )
     teacher.find("dashboard.back_up")
     assert "only administrator" not in teacher.visible_text(teacher.page)
     teacher.choose_menu_item("dashboard.attendance", f"dashboard.attendance.{course_id}")

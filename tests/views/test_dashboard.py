@@ -1,26 +1,38 @@
 """What the dashboards list, and how they tell courses apart."""
 
+import dataclasses
+from pathlib import Path
 from unittest.mock import patch
 
+import pytest
 from msgspec.structs import replace
+from PySide6.QtCore import Qt
+from PySide6.QtTest import QTest
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses import course
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.student.own_grades import load_own_grades, status_badge
+from lms_desktop.client.machines.machines import create_provisioning_file
+from lms_desktop.client.machines.setup import join_school
 from lms_desktop.client.overview import dashboard
 from lms_desktop.client.overview.inbox import InboxItem, InboxKind
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
+from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY
+from lms_desktop.views.dashboard.rows import Meter
 from lms_desktop.views.screen.page import InboxEntry
+from lms_desktop.views.widgets.common import Banner
 from lms_desktop.views.widgets.icons import IconTile
 from lms_desktop.views.widgets.lists import ListCard
+from lms_desktop.views.widgets.reading_order import tab_order
 from lms_desktop.views.widgets.theme import course_role
 from tests.support.quizzes.exams import open_exam
 from tests.support.quizzes.quiz_items import sample_quiz
+from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
 from tests.views.school import open_session
 
@@ -32,7 +44,7 @@ def card_of(actor: Actor, row_name: str) -> str:
     return actor.visible_text(card).splitlines()[0]
 
 
-def test_overdue_work_is_apart_and_each_row_has_its_course(open_app) -> None:
+def test_overdue_work_comes_first_and_each_row_has_its_course(open_app) -> None:
     omar = open_app("A").sign_in("omar")
     staff = omar.window.session
     mia = open_app("B").sign_in("mia")
@@ -46,8 +58,9 @@ def test_overdue_work_is_apart_and_each_row_has_its_course(open_app) -> None:
     coming = add(2)
     omar.settle()
     mia.settle()
-    assert card_of(mia, f"dashboard.due.{overdue}") == "Overdue"
-    assert card_of(mia, f"dashboard.due.{coming}") == "Next 7 days"
+    assert card_of(mia, f"dashboard.due.{overdue}") == card_of(mia, f"dashboard.due.{coming}") == "To do"
+    assert mia.find(f"dashboard.due.{overdue}").y() < mia.find(f"dashboard.due.{coming}").y()
+    assert "Next: Essay -2" in mia.find(f"dashboard.next.{home.course}").accessibleName()
     assert card_of(omar, f"dashboard.grade.{overdue}") == "Past assignments"
     assert " overdue" in omar.visible_text(omar.find(f"dashboard.grade.{overdue}"))
     assert card_of(omar, f"dashboard.grade.{coming}") == "Upcoming"
@@ -107,3 +120,80 @@ def test_a_new_notification_is_shown_without_loading_the_dashboard_again(open_ap
         mia.page.set_inbox([InboxEntry(item, "New", "accent", is_notification=True)])
         mia.wait_for_text(item.title)
     load.assert_not_called()
+
+
+def test_a_student_sees_her_progress_and_reaches_the_tutor_by_keyboard(open_app) -> None:
+    mia = open_app("A").sign_in("mia")
+    mia.window.resize(1366, 740)
+    mia.settle()
+    progress = mia.run(dashboard.load_student_overview(mia.window.session)).progress[0]
+    done = progress.submitted + progress.read
+    assert f"{done} of {progress.assignments + progress.materials} done" in mia.visible_text(mia.page)
+    stops = list(tab_order(mia.page, None))
+    tile = [f"dashboard.{part}.{progress.course}" for part in ("course", "next", "ask")]
+    assert [stop.objectName() for stop in stops[:3]] == tile
+    ask = stops[2]
+    assert ask.visibleRegion().boundingRect() == ask.rect()
+    assert ask.accessibleName() == f"Ask the tutor: {progress.title}"
+    QTest.keyClick(ask, Qt.Key.Key_Return)
+    mia.settle()
+    assert type(mia.page).__name__ == "TutorChatPage"
+
+
+def test_a_course_without_items_or_students_says_so(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    staff = omar.window.session
+    art = omar.run(course.create_course(staff, Course("Art", "", ""))).record_id
+    assert omar.find(f"dashboard.next.{art}").accessibleName() == "No students yet"
+    omar.find(f"dashboard.new_assignment.{art}")
+
+    mia = open_app("B").sign_in("mia")
+    omar.run(course.enrol(staff, course=art, students=(mia.window.session.person.number,)))
+    assert mia.find(f"dashboard.next.{art}").accessibleName() == "Nothing here yet"
+    mia.press(f"dashboard.next.{art}")
+    assert mia.page.course_id == art
+
+
+def test_a_grading_row_shows_each_stage_in_a_bar_and_in_words(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    overview = omar.run(dashboard.load_instructor_overview(omar.window.session))
+    summary = replace(overview.to_grade[0], enrolled=9, submitted=7, released=1, drafts=2, to_grade=4)
+    omar.freeze_page().show_overview(dataclasses.replace(overview, to_grade=[summary]), ())
+    row = omar.find(f"dashboard.grade.{summary.assignment}")
+    assert row.findChild(Meter).parts == [(1, "success"), (2, "warning"), (4, "accent")]
+    assert row.accessibleName().endswith("4 to grade, 7 of 9 submitted, 2 drafts, 1 released")
+
+
+def test_needs_attention_is_hidden_while_nobody_does(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    omar.wait_until(lambda: omar.page.attention.report is not None)
+    assert not omar.page.attention.report.students
+    assert "Needs attention" not in omar.visible_text()
+
+
+@pytest.mark.usefixtures("cluster")
+def test_the_open_dashboard_names_a_storage_computer_that_goes_off(open_app) -> None:
+    ines = open_app("A").sign_in("ines")
+    ines.wait_for_text("Class continues if any computer fails.")
+    ines.page.refresh = ines.page.refresh_if_idle = lambda: None  # Only the picture's timer is left.
+    ines.run(ines.school.kill(ines.school.node("B")))
+    ines.wait_for_text("Running without B.\nOne more failure would stop syncing.")
+    assert "B: Offline" in ines.page.lab.picture.accessibleName()
+    assert find_accessibility_problems(ines.window) == []
+    ines.run(ines.school.kill(ines.school.node("C")))
+    ines.wait_for_text("Syncing has stopped.\nNot enough computers are online. Turn on B or C")
+
+
+def test_a_second_computer_brings_one_line_about_backups_and_no_banner(open_app, tmp_path: Path) -> None:
+    ines = open_app("A").sign_in("ines")
+    (second,) = create_demo_nodes(ines.school.folder, ("B",))
+    ines.school.nodes += (second,)
+    ines.run(second.restart())
+    file = ines.run(create_provisioning_file(ines.window.session, destination=tmp_path / "join.json"))
+    ines.run(join_school(second.link, provisioning=file))
+    ines.wait_for_text("With three storage computers")
+    ines.settle()
+    lines = ines.visible_text(ines.page).splitlines()
+    assert len([line for line in lines if "backup" in line.casefold()]) == 1
+    banners = [banner.text() for banner in ines.page.findChildren(Banner) if banner.isVisible()]
+    assert [text for text in banners if "only administrator" not in text] == []

@@ -79,7 +79,7 @@ def test_student_sign_in_and_submission_in_french(open_app) -> None:
     assert actor.window.sign_in_view.sign_in_button.text() == "&Se connecter"
     assert find_clipped_text(actor.window) == []
     actor.sign_in("mia")
-    actor.wait_for_text("Ma progression")
+    actor.wait_for_text("À faire")
     assert re.search(r"^(Bonjour|Bon après-midi|Bonsoir), Mia \w+$", actor.visible_text(), re.MULTILINE)
     assert re.search(
         r"(lundi|mardi|mercredi|jeudi|vendredi|samedi|dimanche) (1er|\d+) \S+ 20\d\d", actor.visible_text()

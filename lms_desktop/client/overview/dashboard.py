@@ -1,7 +1,7 @@
 """Load the dashboard data for students, instructors and administrators."""
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass
 
 from msgspec.structs import replace
 
@@ -13,6 +13,7 @@ from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.key_sharing.rewrap import list_pending_rewraps
 from lms_desktop.client.machines.backup import format_backup_warning, get_backup_state, load_kit_warning
+from lms_desktop.client.machines.lab_health import Lab
 from lms_desktop.client.machines.machines import load_overview
 from lms_desktop.client.messages.threads import ThreadSummary, list_unanswered_threads, load_counts
 from lms_desktop.client.people.access import needs_restore_notice
@@ -22,7 +23,7 @@ from lms_desktop.client.submissions.claims import had_disaster_recovery
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.courses import CourseRow, list_courses
 from lms_desktop.school.courses.key_holders import CourseKeyRow, list_unsettled_course_keys
-from lms_desktop.school.courses.materials import MaterialRow, list_materials, list_unread_materials
+from lms_desktop.school.courses.materials import MaterialRow, list_unread_materials
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.grading.rewrap import PendingRewrapRow
@@ -43,11 +44,7 @@ from lms_desktop.school.submissions.work_status import GradeResult, WorkState
 from lms_desktop.school.years import CURRENT_COURSES
 
 MAX_UNANSWERED = 20
-MAX_UNREAD_MATERIALS = 5
 MAX_PRACTICE_QUIZZES = 3
-
-CourseColours = Mapping[int, int | None]
-"""`Course.colour` by course ID."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +66,7 @@ class StudentOverview:
     announcements: Sequence[AnnouncementRow]
     pending_rewraps: Sequence[PendingRewrapRow]
     practice: Sequence[SubmissionStatusRow] = ()
-    colours: CourseColours = field(default_factory=dict)
+    courses: Sequence[CourseRow] = ()
 
     @property
     def unread(self) -> int:
@@ -84,24 +81,20 @@ class InstructorOverview:
     Attributes:
         unanswered: The oldest unanswered questions, out of `unanswered_count` in total.
         missing: Overdue work, with a row for each student.
-        unread_materials: Recent materials that some students have not read.
         attendance_courses: The courses in which the user can take attendance.
         has_students: Whether the user teaches a current course that has any.
         has_courses: Whether the user teaches a current course.
-        editable_courses: The current courses to which the user can add assignments.
     """
 
     to_grade: Sequence[GradingSummaryRow]
     unanswered: tuple[ThreadSummary, ...]
     unanswered_count: int
     missing: Sequence[SubmissionStatusRow]
-    unread_materials: Sequence[tuple[CourseRow, MaterialRow]]
     announcements: Sequence[AnnouncementRow]
-    colours: CourseColours = field(default_factory=dict)
+    courses: Sequence[CourseRow] = ()
     attendance_courses: Sequence[CourseRow] = ()
     has_students: bool = False
     has_courses: bool = False
-    editable_courses: Sequence[CourseRow] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,13 +114,11 @@ class AccessOverview:
 
 @dataclass(frozen=True, slots=True)
 class AdministratorOverview:
-    """The data on an administrator's dashboard: school totals and any courses that they teach."""
+    """The data on an administrator's dashboard: the lab, account totals and any courses that they teach."""
 
     people: int
     awaiting_first_sign_in: int
-    machines: int
-    machines_online: int
-    storage_nodes: int
+    lab: Lab
     rejected_joins: int
     teaching: InstructorOverview
     backup_warning: str  # empty if backups are healthy
@@ -141,7 +132,7 @@ class AdministratorOverview:
     @property
     def is_small_school(self) -> bool:
         """Whether the school has only one computer or only one member of staff."""
-        return self.machines == 1 or self.is_only_staff
+        return len(self.lab.computers) == 1 or self.is_only_staff
 
 
 async def load_student_overview(session: Session) -> StudentOverview:
@@ -168,7 +159,7 @@ async def load_student_overview(session: Session) -> StudentOverview:
         announcements,
         rewraps,
         _choose_practice(statuses, now),
-        _colours(await session.query(list_courses, user_id, scope=CURRENT_COURSES)),
+        await session.query(list_courses, user_id, scope=CURRENT_COURSES),
     )
 
 
@@ -177,7 +168,6 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
     user_id = session.person.number
     now = await session.now_ms()
     courses = await session.query(list_courses, user_id, scope=CURRENT_COURSES)
-    materials = await _list_unread_materials(session, courses)
     announcements = await list_recent_announcements(session)
     unanswered_count = (await load_counts(session)).unanswered
     accommodations = await load_accommodations(
@@ -190,20 +180,18 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
         unanswered=await list_unanswered_threads(session, limit=MAX_UNANSWERED),
         unanswered_count=unanswered_count,
         missing=await _load_missing(session, now, accommodations),
-        unread_materials=materials,
         announcements=announcements,
-        colours=_colours(courses),
+        courses=courses,
         attendance_courses=classes,
-        editable_courses=[row for row in courses if row.is_staff and not (row.archived or row.is_class_page)],
         has_students=any(row.teaches and row.students and not row.archived for row in courses),
         has_courses=any(row.teaches and not (row.archived or row.is_class_page) for row in courses),
     )
 
 
 async def load_administrator_overview(session: Session) -> AdministratorOverview:
-    """Load account and machine totals, backup health and the administrator's teaching overview."""
+    """Load account totals, the lab, backup health and the administrator's teaching overview."""
     people = await session.query(list_people)
-    cluster = await load_overview(session)
+    cluster = await load_overview(session, include_tutors=False)
     administrator_ids = tuple(row.person for row in people if row.active and row.role == Role.ADMINISTRATOR)
     keys = await session.query(list_signing_keys_of, administrator_ids)
     administrators = len({row.person for row in keys if not row.is_locked_out})
@@ -221,9 +209,7 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
     return AdministratorOverview(
         people=len(people),
         awaiting_first_sign_in=sum(row.active and not row.has_signed_in for row in people),
-        machines=len(cluster.members),
-        machines_online=sum(row.online for row in cluster.members),
-        storage_nodes=sum(row.storage_node for row in cluster.members),
+        lab=cluster.lab,
         rejected_joins=sum(attempt.count for attempt in cluster.attempts),
         backup_warning=backup_warning or await load_kit_warning(session, backup),
         last_backup_ms=backup.last.created_ms if backup.last else None,
@@ -274,10 +260,6 @@ async def _count_unmarked_answers(session: Session, summary: GradingSummaryRow) 
     return replace(summary, to_grade=len(to_grade), drafts=max(0, summary.drafts - unfinished))
 
 
-def _colours(courses: Sequence[CourseRow]) -> CourseColours:
-    return {row.course: row.content.colour for row in courses}
-
-
 def _choose_practice(statuses: Sequence[SubmissionStatusRow], now: int) -> list[SubmissionStatusRow]:
     untried = [
         status
@@ -288,18 +270,3 @@ def _choose_practice(statuses: Sequence[SubmissionStatusRow], now: int) -> list[
         and not has_passed(status.due, now)
     ]
     return sorted(untried, key=lambda status: status.assignment, reverse=True)[:MAX_PRACTICE_QUIZZES]
-
-
-async def _list_unread_materials(
-    session: Session, courses: Sequence[CourseRow]
-) -> list[tuple[CourseRow, MaterialRow]]:
-    """Return the newest materials in the user's courses that some students have not read."""
-    user_id = session.person.number
-    unread = [
-        (course, row)
-        for course in courses
-        if course.is_staff and not course.archived
-        for row in await session.query(list_materials, course.course, user_id)
-        if not row.archived and row.readers < course.students
-    ]
-    return sorted(unread, key=lambda pair: pair[1].timestamp, reverse=True)[:MAX_UNREAD_MATERIALS]

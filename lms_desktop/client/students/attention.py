@@ -61,13 +61,11 @@ class AttentionReport:
     Attributes:
         students: The students who need attention, the most serious cases first and then by name.
         unreadable: The courses in which some students may need attention without being listed.
-        has_students: Whether the user teaches anybody.
         without_pass_mark: The courses that have totals but no pass mark, and in which the user can set one.
     """
 
     students: tuple[FlaggedStudent, ...]
     unreadable: tuple[UnreadableCourse, ...]
-    has_students: bool
     without_pass_mark: tuple[CourseRow, ...]
 
 
@@ -260,8 +258,7 @@ class AttentionTracker:
             for (student, name), courses in flagged.items()
         ]
         students.sort(key=lambda entry: (-entry.weight, sort_name(entry.name), entry.student))
-        has_students = any(assessor.lines for assessor in self._assessors.values())
         without_pass_mark = tuple(
             row for row in self._courses if row.is_staff and self._assessors[row.course].lacks_pass_mark
         )
-        return AttentionReport(tuple(students), tuple(unreadable), has_students, without_pass_mark)
+        return AttentionReport(tuple(students), tuple(unreadable), without_pass_mark)

@@ -33,9 +33,9 @@ from lms_desktop.views.widgets.theme import course_role
 
 # Route name -> (module, class). Modules are imported on first use, so that the window opens sooner.
 PAGES = {
-    "student": ("dashboard", "StudentDashboard"),
-    "instructor": ("dashboard", "InstructorDashboard"),
-    "administrator": ("dashboard", "AdministratorDashboard"),
+    "student": ("dashboard.student", "StudentDashboard"),
+    "instructor": ("dashboard.teaching", "InstructorDashboard"),
+    "administrator": ("dashboard.administrator", "AdministratorDashboard"),
     "calendar": ("calendar", "CalendarPage"),
     "courses": ("courses.course_list", "CoursesPage"),
     "course": ("courses.course_page", "CoursePage"),

@@ -72,7 +72,8 @@ AUTO_SIGN_OUT_MINUTES = 15  # after a student's screen is locked
 PRELOADED_MODULES = (
     "lms_desktop.client.signin.signin",
     "lms_desktop.views.shell.shell",
-    "lms_desktop.views.dashboard",
+    "lms_desktop.views.dashboard.student",
+    "lms_desktop.views.dashboard.teaching",
 )
 
 

@@ -78,9 +78,9 @@ class AttentionSection(QObject):
             self._on_change()
 
     def build_cards(self) -> list[QWidget]:
-        """Return the card, or none before the first report or for someone who teaches nobody."""
+        """Return the card, or none before the first report or while it has nothing to say."""
         report = self.report
-        if report is None or not (report.has_students or report.unreadable):
+        if report is None or not (report.students or report.unreadable):
             return []
         heading = _("Needs attention")
         count = len(report.students)
@@ -90,8 +90,6 @@ class AttentionSection(QObject):
         card.body.addLayout(footer)
         if report.unreadable:
             footer.addWidget(Banner(_describe_unreadable(report), "warning"))
-        elif not count:
-            footer.addWidget(label(_("No student needs attention."), "muted", wrap=True))
         if report.without_pass_mark:
             footer.addWidget(self._build_pass_mark_hint(report.without_pass_mark[0]))
         if count:
@@ -131,6 +129,7 @@ class AttentionSection(QObject):
             entry.name,
             "; ".join(reasons),
             leading=IconLabel(STUDENT_ICON, "accent", 20),
+            wrap=True,
             accessible_name=". ".join((entry.name, *reasons)),
             on_click=partial(open_student, self._page.context, entry.student, entry.name),
         )

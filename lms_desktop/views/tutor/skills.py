@@ -12,11 +12,10 @@ from lms_desktop.client.tutor.practice_results import keeps_results
 from lms_desktop.client.tutor.reviews import (
     ClassSkill,
     ClassSkills,
-    DueReview,
     load_class_skills,
     load_own_skills,
 )
-from lms_desktop.i18n import _, format_short_date, ngettext, pgettext
+from lms_desktop.i18n import _, format_short_date, pgettext
 from lms_desktop.school.courses.courses import MemberRow
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.student_links import student_link
@@ -36,31 +35,6 @@ from lms_desktop.views.widgets.tables import Column, Table
 
 T = TypeVar("T")
 StudentSkill = tuple[MemberRow, SkillMastery]
-
-
-def review_cards(
-    context: PageContext, reviews: tuple[DueReview, ...], course_icon: Callable[[str, int], QWidget]
-) -> list[QWidget]:
-    """Return the dashboard's card with a row for each course that has skills due, and any warnings."""
-
-    def build_row(review: DueReview) -> RowButton:
-        count = len(review.skills)
-        route = Route("practice", review.course, review.course_title, review.skills)
-        return list_row(
-            f"dashboard.review.{review.course}",
-            ", ".join(review.skills),
-            review.course_title,
-            leading=course_icon("history", review.course),
-            trailing=(pill(ngettext("{n} skill", "{n} skills", count).format(n=count), "accent"),),
-            on_click=lambda: context.navigate(route),
-        )
-
-    due = [review for review in reviews if review.skills]
-    cards: list[QWidget] = [ListCard("dashboard.reviews", _("Due for review"), due, build_row)] if due else []
-    for review in reviews:
-        if review.problems:
-            cards.append(Banner("\n".join((review.course_title, *review.problems)), "warning"))
-    return cards
 
 
 class OwnSkillsPanel(QWidget):

@@ -17,6 +17,8 @@ from lms_desktop.views.widgets.screen_reader import keep_caret
 
 _FORCE_LTR = Qt.TextFlag.TextForceLeftToRight.value
 _FORCE_RTL = Qt.TextFlag.TextForceRightToLeft.value
+_WORD_WRAP = Qt.TextFlag.TextWordWrap.value
+_DONT_CLIP = Qt.TextFlag.TextDontClip.value
 _SIDES = Qt.AlignmentFlag.AlignLeft.value | Qt.AlignmentFlag.AlignRight.value
 _DIRECTION_MARKS = {False: "\N{LEFT-TO-RIGHT MARK}", True: "\N{RIGHT-TO-LEFT MARK}"}
 _SAMPLE_CHARS = 500
@@ -66,6 +68,8 @@ class BidiStyle(MnemonicStyle):
             flags ^= _FORCE_LTR | _FORCE_RTL
             if flags & _SIDES:
                 flags ^= _SIDES
+        if flags & _WORD_WRAP and QGuiApplication.isRightToLeft():
+            flags |= _DONT_CLIP  # The spaces at which a line breaks can push its end into the margin.
         super().drawItemText(painter, rect, flags, palette, enabled, displayed(text), textRole)
 
 

@@ -109,7 +109,9 @@ class MasonryLayout(_BaseLayout):
     Widgets of equal height therefore appear in reading order.
     """
 
-    def __init__(self, *widgets: QWidget, min_width: int, gap: int = 16, column_gap: int = 16) -> None:
+    def __init__(
+        self, *widgets: QWidget, min_width: int, gap: int = 16, column_gap: int = 16, max_columns: int = 0
+    ) -> None:
         """Create the layout. All sizes are in pixels.
 
         Args:
@@ -117,12 +119,14 @@ class MasonryLayout(_BaseLayout):
             min_width: Minimum width if there are several columns. Wide content raises it by up to 50%.
             gap: Vertical space between items.
             column_gap: Horizontal space between columns.
+            max_columns: If not 0, further width makes the columns wider instead of adding more.
         """
         super().__init__(*widgets)
         self.setContentsMargins(0, 0, 0, 0)
         self._min_width = min_width
         self._gap = gap
         self._column_gap = column_gap
+        self._max_columns = max_columns
         self._cache: dict[int, list[tuple[QLayoutItem, QRect]]] = {}  # keyed by width
 
     def invalidate(self) -> None:
@@ -154,6 +158,7 @@ class MasonryLayout(_BaseLayout):
         preferred = min(self.sizeHint().width(), round(self._min_width * MAX_COLUMN_GROWTH))
         min_width = max(self._min_width, preferred, self.minimumSize().width())
         count = min(len(visible), max((width + self._column_gap) // (min_width + self._column_gap), 1))
+        count = min(count, self._max_columns or count)
         lines = -(-len(visible) // max(count, 1))
         count = -(-len(visible) // max(lines, 1))  # balance four items as 2 + 2, not 3 + 1
         column_width = (width - (count - 1) * self._column_gap) // max(count, 1)

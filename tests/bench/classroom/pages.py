@@ -1,7 +1,8 @@
 """Requests and CPU time of signing in and opening pages, in real windows on the demo's class in week six.
 
 A student opens nine pages: a course, an assignment, My work, the tutor, Messages and the calendar, and then
-the first three again. A teacher opens a course, its gradebook, grading, attendance and Messages.
+the first three again. A teacher opens a course, its gradebook, grading, attendance and Messages. An
+administrator opens People. Each then returns to their dashboard.
 
 Each step lasts until the window is idle. Times are those of the app and its node together, without Argon2id
 and the tutor worker. Every turn starts a new app, so a first visit includes importing the page. There are
@@ -10,7 +11,7 @@ five turns, or one with `--quick`. Building the school takes longer than the usu
 Metrics:
     ROLE_STEP_requests, ROLE_STEP_ms: Signing in (`sign_in`), or opening the page with that route. My work is
         `grades`, and a second visit ends in `_again`.
-    ROLE_pages_requests, ROLE_pages_ms: The sum over the pages, without signing in.
+    ROLE_pages_requests, ROLE_pages_ms: The sum over the pages, without signing in and the dashboard.
 """
 
 import statistics

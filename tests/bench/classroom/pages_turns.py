@@ -15,7 +15,7 @@ from lms_desktop.demo.week_six import WeekSixSchool
 from tests.bench.school_year.school import NODE_COMMAND
 
 TURNS = 5
-ROLES = ("student", "teacher")
+ROLES = ("student", "teacher", "administrator")
 WINDOW_SCRIPT = Path(__file__).with_name("pages_window.py")
 
 

@@ -23,13 +23,16 @@ from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.theme import make_application, theme
 
-USERNAMES = {"student": "mia", "teacher": "omar"}
+USERNAMES = {"student": "mia", "teacher": "omar", "administrator": "ines"}
+DASHBOARDS = {"student": "student", "teacher": "instructor", "administrator": "administrator"}
 POLL_S = 0.1
 TIMEOUT_S = 600
 
 
 def plan_visit(role: str, course: int, assignment: int) -> dict[str, Route]:
     """Return the pages to open, by the name of their metrics."""
+    if role == "administrator":
+        return {"people": Route("people")}
     if role == "teacher":
         keys = {"course": course, "gradebook": course, "grading": assignment, "attendance": course}
         return {name: Route(name, key) for name, key in (keys | {"staff_questions": 0}).items()}
@@ -110,6 +113,7 @@ async def measure(role: str, folder: Path, node_pid: int, course: int, assignmen
                     await app.sign_in(USERNAMES[role])
                     for name, route in routes.items():
                         await app.open_page(name, route)
+                await app.open_page("dashboard", Route(DASHBOARDS[role]))
                 errors = [message.text for message in app.window.messages.history if message.is_persistent]
             finally:
                 await app.window.shutdown()

@@ -141,6 +141,8 @@ async def sign_in(mia: BlindStudent, code: str) -> None:
 
 
 async def read_week(mia: BlindStudent) -> None:
+    await mia.move_to(r"0 of \d+ done")  # her course's tile on the dashboard
+    await mia.move_to("Ask the tutor: Science")
     await mia.press("F6")
     await mia.choose("Course Science")
     await mia.settle()

@@ -71,7 +71,7 @@ def test_manual_backup_and_restore(single_node_school: DemoSchool, run: Runner, 
     ines.press("backup.change")
     assert ines.find("backup.folder").text() == str(share)
     ines.press("nav.administrator")
-    ines.wait_for_text("with no backup on another drive")
+    ines.wait_for_text("No backup on another drive")
 
     single_node_school.nodes[0].stop()
     new = Actor(single_node_school, run, "N")
@@ -91,7 +91,7 @@ def test_manual_backup_and_restore(single_node_school: DemoSchool, run: Runner, 
     new.wait_until(new.window.sign_in_view.isVisible)
     new.sign_in("ines")
     assert new.window.session is not None
-    new.wait_for_text("no backup on another drive since the school was restored")
+    new.wait_for_text("No backup on another drive since the school was restored")
     new.wait_for_text("class teachers")
     new.press("dashboard.restore_done")
     new.wait_until(lambda: "recently restored" not in new.visible_text())

@@ -25,7 +25,6 @@ from lms_desktop.client.tutor.reviews import DueReview
 from lms_desktop.locales import NO_LOCALE
 from lms_desktop.school.quizzes.quiz_records import PracticeKey
 from lms_desktop.school.quizzes.quizzes import QuizRow
-from lms_desktop.views import dashboard
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.screen.page import Route
@@ -222,7 +221,9 @@ def test_a_due_review_is_in_view_however_much_else_is_due(
 ) -> None:
     quizzes = [publish(omar, GUIDED) for _quiz in range(10)]
     review = DueReview(quizzes[0].course, "Testing", GUIDED.skills, ())
-    monkeypatch.setattr(dashboard, "load_due_reviews", AsyncMock(return_value=(review,)))
+    monkeypatch.setattr(
+        "lms_desktop.views.dashboard.student.load_due_reviews", AsyncMock(return_value=(review,))
+    )
     mia.window.resize(1366, 600)
     practise(mia, quizzes[-1])
     mia.window.shell.navigate(Route("student"))

@@ -67,7 +67,7 @@ def test_sign_in_form_changes_language_and_keeps_its_input(open_app) -> None:
     assert sign_in_label(actor) == "Se connecter"
     assert actor.find("signin.username").text() == "mia"
     actor.window.sign_in_view.reset()
-    actor.sign_in("mia").wait_for_text("Ma progression")
+    actor.sign_in("mia").wait_for_text("À faire")
 
 
 def test_language_from_settings_is_labelled_and_applies_after_sign_out(open_app) -> None:

@@ -67,7 +67,7 @@ def test_a_course_without_work_has_no_totals_or_progress(open_app) -> None:
     form = omar.run(courses.create_course(staff, Course("Form 8B", "", ""))).record_id
     omar.run(courses.enrol(staff, course=form, students=(student,)))
     mia = open_app("A").sign_in("mia")
-    mia.wait_for_text("My progress")
+    mia.wait_for_text("To do")
     assert "Form 8B" not in mia.visible_text()
     go(mia, Route("grades"))
     mia.wait_for_text("Course totals")

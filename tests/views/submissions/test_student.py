@@ -62,7 +62,7 @@ def test_dashboard_shows_due_work_new_materials_and_progress(mia: Actor) -> None
     assert "Good" in texts
     assert "days left" in texts
     assert "New materials" in texts
-    assert "My progress" in texts
+    assert " done" in texts
 
 
 def test_ui_uses_cluster_time_when_local_clock_is_wrong(mia: Actor) -> None:
