@@ -98,8 +98,9 @@ class DocumentFile(Record):
 
 
 class Document(Record):
-    """A published material, heading or assignment with its indexable files. `document` is its record ID.
+    """A published material, heading, assignment or class answer with its indexable files.
 
+    `document` is its record ID, and `kind` a `DocumentKind`. A class answer's `title` is its question.
     `skipped` names the attachments of other types. `section` is the title of its section of the course.
     `script` is the ISO 15924 code of the course's script, which selects the OCR model.
     """

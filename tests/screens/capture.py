@@ -66,6 +66,7 @@ from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.signin.signin import LockView, PassphraseView
 from lms_desktop.views.signin.welcome import WelcomeView
 from lms_desktop.views.submissions.receipt import ReceiptCard
+from lms_desktop.views.tutor.class_answer_dialog import ClassAnswerDialog
 from lms_desktop.views.tutor.tutor_management import TutorSettingDialog
 from lms_desktop.views.tutor.tutor_trial import TutorTrialDialog
 from lms_desktop.views.widgets.theme import PALETTES, make_application, theme
@@ -340,10 +341,14 @@ async def capture_staff_messages(camera: Camera, window: AppWindow, course: int,
     camera.capture("tutor-conversations", window)
     absent = {**sample_conversations.DECLINED, "reason_code": "not_in_material"}
     asked = sample_conversations.exchange(), sample_conversations.exchange("What is a hash table?", **absent)
-    page.insights.show_insights(group_questions(asked, {asked[0].author}))
+    page.insights.show_insights(
+        group_questions(asked, {asked[0].author}), (sample_conversations.class_answer(),), is_staff=True
+    )
     page.tabs.setCurrentWidget(page.insights)
     await wait_for_layout()
     camera.capture("tutor-insights", window)
+    class_answer = ClassAnswerDialog(window, window.shell.context, page.insights.not_covered.rows.rows[0])
+    await camera.capture_dialog("tutor-class-answer", window, class_answer)
     page.tabs.setCurrentIndex(1)
     await wait_for_layout()
     camera.capture("tutor-settings", window)

@@ -14,7 +14,7 @@ from msgspec import structs
 
 from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.protocol.sample_replies import load_sample_replies
-from lms_desktop.protocol.tutor import CheckingLevel, RelevanceReason
+from lms_desktop.protocol.tutor import CheckingLevel, Document, RelevanceReason
 from lms_desktop.resources import resource
 from lms_desktop.trust.tutor_messages import StudyKind, StudyTask
 from lms_desktop.tutor.llm.prompts import DIALOGUE_PROMPT
@@ -120,6 +120,23 @@ def test_a_reply_extends_the_prompt_and_gets_its_feedback(
     assert lesson.model.prompts[0].startswith(f"{first_prompt}\n{opening[1]}\n")
     assert (result.answer, result.unsupported, result.rejected) == (feedback, (), False)
     assert result.quotes[0].document == "reefs.pdf"
+
+
+def test_a_class_answer_is_quoted_instead_of_paraphrased(tmp_path: Path, search_models: None) -> None:
+    (tmp_path / "reefs.txt").write_text("Corals bleach when the water is too warm for their algae.", "utf-8")
+    course = load_trial_course(tmp_path)
+    question = "May we use a calculator in the test?"
+    answer = Document(9, "class_answer", question, "Yes, but phones are not allowed.")
+    with scripted_model() as model, mock.patch.object(Trial, "_relative_path", return_value=""):
+        path = model.activate(tmp_path / "tutor", holds_conversations=True)
+        with closing(Trial(replace(course, documents=(*course.documents, answer)), tmp_path, path)) as trial:
+            trial.build_index(lambda _done, _total: None)
+            lesson = Lesson(trial, model)
+            lesson.say(*BLEACHING)
+            assert lesson.is_in_dialogue
+            result = lesson.say(question, "No, you may not.")
+    assert (result.quotes[0].quote, result.answer) == (answer.text, "")
+    assert not model.prompts
 
 
 def test_without_the_option_a_reply_gets_no_verdict(tmp_path: Path, search_models: None) -> None:

@@ -7,6 +7,7 @@ from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.tutor.chat import ExchangePhase, ExchangeState
 from lms_desktop.client.tutor.exchanges import AnswerStatus
 from lms_desktop.client.tutor.record_answers import RecordAnswer
+from lms_desktop.school.tutor.tutor import DocumentKind
 from lms_desktop.web.elements import Element
 from lms_desktop.web.screens.tutor import render_exchange
 from tests.views.sample_conversations import exchange
@@ -36,6 +37,14 @@ def test_citations_open_their_page_or_moment() -> None:
     answer = render(sources=(SOURCE, replace(SOURCE, start_ms=65_000), replace(SOURCE, page=0)))
     links = [link.attrs["href"] for link in find(answer, "a")]
     assert links == ["#/file/1/9/0/1/3", "#/file/1/9/0/1/65000", "#/material/9"]
+
+
+def test_a_class_answer_names_its_instructor_and_links_to_its_page() -> None:
+    source = Source(9, 0, "Yes.", kind=DocumentKind.CLASS_ANSWER, title="In pairs?", author="Tess", course=7)
+    (link,) = find(render(sources=(source,)), "a")
+    assert "Tess answered “In pairs?”" in link.text
+    assert link.attrs["href"] == "#/class-answer/7/9"
+    assert texts(render(sources=(source,)), "h3") == ["From your instructor"]
 
 
 def test_a_borderline_question_can_be_confirmed() -> None:

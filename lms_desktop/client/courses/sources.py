@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from typing import TypeAlias
 
 from lms_desktop.client.courses.course import get_assignment, get_material, open_assignment, open_material
 from lms_desktop.client.errors import InvalidFileError
@@ -11,10 +12,13 @@ from lms_desktop.file_types import file_extension, is_paginated
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.sections import get_section
-from lms_desktop.school.messages.threads import Citation
+from lms_desktop.school.messages.threads import Citation, ClassAnswerRow, list_class_answers
 from lms_desktop.school.tutor.tutor import DocumentKind, DocumentRow, list_course_documents
 from lms_desktop.text.subtitles import format_offset
 from lms_desktop.trust.tutor_messages import QuotedPassage
+
+SourceRows: TypeAlias = Mapping[int, DocumentRow | ClassAnswerRow]
+"""What quotes can come from, by ID."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,7 +26,7 @@ class Source:
     """A passage from one page of a course document, formatted as Markdown.
 
     Attributes:
-        document: Id of the material, heading or assignment.
+        document: Id of the material, heading, assignment or class answer.
         page: 1-based page number, or 0 for the document's own title and text.
         score: Relevance in thousandths, or None if it was not scored.
         title: Empty if the document is no longer published or is not on this machine.
@@ -31,6 +35,8 @@ class Source:
         is_slide: The attachment is a presentation.
         start_ms: For subtitles, the offset in the recording at which the answer starts.
         emphasis: The (start, end) character span of `quote` that best matches the question, if any.
+        author: For a class answer, the name of its instructor. `title` is then the question.
+        course: For a class answer, the ID of its course.
     """
 
     document: int
@@ -44,10 +50,14 @@ class Source:
     is_slide: bool = False
     start_ms: int | None = None
     emphasis: tuple[int, int] | None = None
+    author: str = ""
+    course: int = 0
 
     @property
     def location(self) -> str:
         """The document title, file name and page or time, formatted for display."""
+        if self.kind is DocumentKind.CLASS_ANSWER:
+            return _("{name} answered “{question}”").format(name=self.author, question=self.title)
         title = self.title or _("a document that is no longer in the course")
         if self.start_ms is not None:
             return f"{title}, {format_offset(self.start_ms)}"
@@ -65,14 +75,23 @@ async def list_documents(session: Session, *, course: int) -> list[DocumentRow]:
     return await session.query(list_course_documents, course)
 
 
+async def load_source_rows(session: Session, *, course: int) -> SourceRows:
+    """Return everything that the course's tutor can quote: its documents and its class answers."""
+    documents = await list_documents(session, course=course)
+    answers = await session.query(list_class_answers, course, session.person.number)
+    return {**{row.document: row for row in documents}, **{row.answer: row for row in answers}}
+
+
 async def open_document(session: Session, *, source: Source) -> tuple[str, bytes]:
     """Return the name and contents of the file that contains a passage, or its stored PDF preview.
 
-    For a heading, an assignment's own title and instructions, or a file's description, the name is empty.
+    The name is empty for a heading, a class answer, an assignment's instructions or a file's description.
 
     Raises:
-        InvalidFileError: The file or heading has been removed.
+        InvalidFileError: The file, heading or class answer has been removed.
     """
+    if source.kind is DocumentKind.CLASS_ANSWER:
+        return "", (await _read_class_answer(session, source)).encode()
     if source.kind is DocumentKind.SECTION:
         if not (rows := await session.query(get_section, source.document)):
             raise InvalidFileError(
@@ -99,6 +118,13 @@ async def open_document(session: Session, *, source: Source) -> tuple[str, bytes
     return file.name, await files.read_preview(file) or await files.read(file)
 
 
+async def _read_class_answer(session: Session, source: Source) -> str:
+    for answer in await session.query(list_class_answers, source.course, session.person.number):
+        if answer.answer == source.document:
+            return f"{answer.title}\n\n{answer.text}"
+    raise InvalidFileError(_("This answer has been withdrawn."), hint=_("Ask your instructor instead."))
+
+
 async def open_recording(session: Session, *, source: Source) -> tuple[bytes, dict[str, bytes]] | None:
     """Return the recording whose subtitles are cited and its subtitles, the cited ones first, or None."""
     if source.start_ms is None:
@@ -116,7 +142,7 @@ async def open_recording(session: Session, *, source: Source) -> tuple[bytes, di
 
 
 def build_source(
-    documents: Mapping[int, DocumentRow],
+    documents: SourceRows,
     document: int,
     page: int,
     quote: str,
@@ -128,6 +154,9 @@ def build_source(
     row = documents.get(document)
     if row is None:
         return Source(document, page, quote, score, file=file, start_ms=start_ms)
+    if isinstance(row, ClassAnswerRow):
+        kind = DocumentKind.CLASS_ANSWER
+        return Source(document, page, quote, score, kind, row.title, author=row.name, course=row.course)
     files = row.files.files if page and row.files else ()
     name = files[file].name if file < len(files) else ""
     is_slide = file_extension(name) in ("pptx", "ppt", "odp")
@@ -135,7 +164,7 @@ def build_source(
     return Source(document, page, quote, score, row.kind, row.title, file, name, is_slide, start_ms)
 
 
-def resolve_passage(documents: Mapping[int, DocumentRow], passage: QuotedPassage) -> Source:
+def resolve_passage(documents: SourceRows, passage: QuotedPassage) -> Source:
     """Like `build_source`, for a passage that the tutor quoted."""
     source = build_source(
         documents,

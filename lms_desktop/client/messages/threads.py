@@ -6,14 +6,14 @@ The plaintext is [text, [[document, page, quote], ...]].
 
 import asyncio
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import chain, takewhile
 
 from msgspec.structs import asdict
 
 from lms_desktop.client.courses.course import get_course, list_courses
-from lms_desktop.client.courses.sources import Source, build_source, list_documents, to_citation
+from lms_desktop.client.courses.sources import Source, SourceRows, build_source, list_documents, to_citation
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.files import printouts
 from lms_desktop.client.keys.encryption import (
@@ -191,9 +191,9 @@ async def load_thread(session: Session, *, question: int) -> MessageThread:
     decrypted = await _decrypt(session, row.student, [row], QuestionContent)
     decrypted += await _decrypt(session, row.student, replies, PostContent)
     rows: list[ThreadRow | PostRow] = [row, *replies]
+    source_rows: SourceRows = {**documents_by_id, **{answer.answer: answer for answer in answers}}
     posts = [
-        _to_post(post_row, content, documents_by_id)
-        for post_row, content in zip(rows, decrypted, strict=True)
+        _to_post(post_row, content, source_rows) for post_row, content in zip(rows, decrypted, strict=True)
     ]
     posts += [_class_answer_to_post(answer) for answer in answers if answer.question == question]
     posts.sort(key=lambda post: post.posted_ms)
@@ -453,7 +453,7 @@ async def _decrypt(
 def _to_post(
     row: ThreadRow | PostRow,
     decrypted: QuestionContent | CannotDecryptError,
-    documents_by_id: Mapping[int, DocumentRow],
+    documents_by_id: SourceRows,
 ) -> Post:
     content = QuestionContent("", ()) if isinstance(decrypted, CannotDecryptError) else decrypted
     item: int | None
@@ -494,9 +494,7 @@ def _class_answer_to_post(answer: PublishedAnswer) -> Post:
     )
 
 
-def _resolve_citations(
-    documents_by_id: Mapping[int, DocumentRow], pages: Sequence[Citation]
-) -> tuple[Source, ...]:
+def _resolve_citations(documents_by_id: SourceRows, pages: Sequence[Citation]) -> tuple[Source, ...]:
     return tuple(
         build_source(
             documents_by_id, page.document, page.page, page.quote, file=page.file, start_ms=page.start_ms

@@ -26,6 +26,7 @@ from lms_desktop.client.tutor.exchanges import (
 from lms_desktop.client.tutor.quotes import SplitQuote, split_quote
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.tutor import RECORD_LOOKUP_REASONS, RelevanceReason
+from lms_desktop.school.tutor.tutor import DocumentKind
 from lms_desktop.trust.tutor_messages import has_supported_text
 
 OFFER_REASONS = (RelevanceReason.PRACTICE, RelevanceReason.WHICH_DOCUMENT)  # shown as buttons, not as quotes
@@ -197,6 +198,13 @@ class ExchangeState:
     def is_withheld(self) -> bool:
         """Whether to tell the student that the language model's answer is not shown."""
         return self.exchange is not None and self.exchange.is_withheld
+
+    @property
+    def sources_title(self) -> str:
+        """The heading above the quotes."""
+        if self.sources and self.sources[0].kind is DocumentKind.CLASS_ANSWER:
+            return _("From your instructor")
+        return _("From the course materials")
 
     @property
     def has_direct_answer(self) -> bool:

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 
-from lms_desktop.client.courses.sources import Source, list_documents, resolve_passage
+from lms_desktop.client.courses.sources import Source, SourceRows, load_source_rows, resolve_passage
 from lms_desktop.client.errors import CannotDecryptError, ClientError
 from lms_desktop.client.keys.encryption import ExchangeContent
 from lms_desktop.client.session import Session
@@ -12,7 +12,6 @@ from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.tutor import RECORD_LOOKUP_REASONS, RelevanceReason, ends_dialogue
 from lms_desktop.school.machines.machines import MachineIdentityRow, list_machine_identities
 from lms_desktop.school.people.people import list_signing_keys
-from lms_desktop.school.tutor.tutor import DocumentRow
 from lms_desktop.text.markdown import escape_markdown
 from lms_desktop.text.tracebacks import find_traceback
 from lms_desktop.trust.tutor_messages import AnswerStatus as AnswerStatus
@@ -244,7 +243,7 @@ class ExchangeVerifier:
     cluster_id: bytes
     machines: Mapping[int, MachineIdentityRow]
     keys: Mapping[int, tuple[bytes, ...]]
-    documents: Mapping[int, DocumentRow]
+    documents: SourceRows
 
     @classmethod
     async def load(
@@ -266,9 +265,9 @@ class ExchangeVerifier:
             {row.machine: row for row in await session.query(list_machine_identities, tuple(set(machines)))},
             keys,
             {
-                document.document: document
+                document: row
                 for course in set(courses)
-                for document in await list_documents(session, course=course)
+                for document, row in (await load_source_rows(session, course=course)).items()
             },
         )
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from lms_desktop.client.courses.sources import Source, list_documents, resolve_passage
+from lms_desktop.client.courses.sources import Source, SourceRows, load_source_rows, resolve_passage
 from lms_desktop.client.errors import ClientError, InvalidInputError, NodeRequestError, NodeUnreachableError
 from lms_desktop.client.keys.encryption import EXCHANGE, ExchangeContent, encrypt_item
 from lms_desktop.client.session import Session, WriteResult
@@ -36,7 +36,6 @@ from lms_desktop.protocol.tutor import TextDelta as TextDelta
 from lms_desktop.protocol.tutor import WorkerBusy as WorkerBusy
 from lms_desktop.school import limits
 from lms_desktop.school.tutor.tutor import (
-    DocumentRow,
     TutorExchange,
     TutorMode,
     list_conversation_exchanges,
@@ -169,7 +168,7 @@ class TutorRequest:
         """
         self._started = self._stored = self._locked = False
         self._machine = 0
-        self._documents: dict[int, DocumentRow] = {}
+        self._documents: SourceRows = {}
         self._streamed = ""
         self._stop = asyncio.Event()
 
@@ -209,9 +208,7 @@ class TutorRequest:
         if setting.mode is TutorMode.OFF:
             raise tutor_settings.build_disabled_error(session, setting)
         check_question(self._text)
-        self._documents = {
-            document.document: document for document in await list_documents(session, course=self._course)
-        }
+        self._documents = await load_source_rows(session, course=self._course)
         self._machine = (
             await session.link.call(GetTutorState(self._course))
         ).number or await self._own_machine()

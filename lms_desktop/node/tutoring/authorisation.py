@@ -14,6 +14,7 @@ from lms_desktop.node.errors import PeerError
 from lms_desktop.protocol.tutor import SAMPLE_COURSE, CheckingLevel
 from lms_desktop.school.courses.courses import course_locale, is_enrolled, is_staff
 from lms_desktop.school.machines.machines import gpu_host_ids, machine_public_keys
+from lms_desktop.school.messages.tutor_sources import class_answers_about, quotable_class_answers
 from lms_desktop.school.people.people import Role, active_signing_key, role_of
 from lms_desktop.school.quizzes.quizzes import list_running_exams, running_attempts
 from lms_desktop.school.rules import active_rules_version
@@ -105,9 +106,9 @@ class QuestionAuthoriser:
             raise PeerError("tutor_off", reason)
         if not teaches:
             self._check_rate_limit(request, setting)
-        closed = tutor_disabled_assignments(self._db, request.course, now)
+        closed = closed_documents(self._db, request.course, now)
         solutions = embargoed_solutions(self._db, request.course, now)
-        published = tuple(published_documents(self._db, request.course, request.assignment))
+        published = tuple(quotable_documents(self._db, request.course, request.assignment))
         hints_only = setting.mode == TutorMode.HINTS and study_kind is not StudyKind.QUESTION_DRAFT
         checking = checking_level(self._db, request.author, request.course, request.assignment, now)
         locale = course_locale(self._db, request.course).tag
@@ -172,6 +173,22 @@ def _check_study_kind(kind: StudyKind | None, *, teaches: bool) -> None:
         raise PeerError("not_allowed", translatable("Only course staff can draft quiz questions"))
     if kind is StudyKind.SAMPLE_REPLY:
         raise PeerError("not_allowed", translatable("Only administrators can test a language model"))
+
+
+def closed_documents(db: sqlite3.Connection, course: int, now: int) -> frozenset[int]:
+    """Return the IDs of the assignments whose tutor is off at `now` (Unix ms), and of their class answers."""
+    assignments = tutor_disabled_assignments(db, course, now)
+    return assignments | class_answers_about(db, course, assignments)
+
+
+def quotable_documents(db: sqlite3.Connection, course: int, assignment: int) -> frozenset[int]:
+    """Return the IDs of the documents to quote from on an assignment's page, or on the course's if it is 0.
+
+    A class answer has the audience of its assignment. It is left out on another assignment's page, where
+    "You may work in pairs" would be wrong.
+    """
+    published = published_documents(db, course, assignment)
+    return published | quotable_class_answers(db, course, (assignment,) if assignment else published)
 
 
 def checking_level(

@@ -22,6 +22,7 @@ from lms_desktop.file_types import file_extension, is_indexable
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.protocol.tutor import MAX_FRAME_BYTES, Document, DocumentFile, DocumentStatus, IndexCourse
 from lms_desktop.school.courses.courses import course_locale
+from lms_desktop.school.messages.tutor_sources import class_answer_documents
 from lms_desktop.school.tutor.tutor import DocumentRow, list_course_documents
 from lms_desktop.system import filesystem
 from lms_desktop.system.filesystem import read, remove, remove_folder, replace
@@ -73,7 +74,7 @@ class CourseLibrary:
 
     def fingerprints(self, course: int) -> dict[str, int]:
         """Map the hash of each of the course's current documents to its ID."""
-        rows = list_course_documents(self._db, course)
+        rows = self._list_documents(course)
         script = course_locale(self._db, course).script.encode()
         return {
             hashlib.blake2b(encode(row) + script, digest_size=16).hexdigest(): row.document for row in rows
@@ -90,7 +91,7 @@ class CourseLibrary:
     async def snapshot(self, course: int) -> CourseSnapshot:
         """Return the course's current documents, newest first, assembling their files on disk."""
         fingerprints = self.fingerprints(course)
-        rows = list_course_documents(self._db, course)
+        rows = self._list_documents(course)
         script = course_locale(self._db, course).script
         documents = await asyncio.to_thread(self._build_documents, rows[::-1], script)
         has_missing_files = any(not file.path for document in documents for file in document.files)
@@ -113,6 +114,9 @@ class CourseLibrary:
         """Delete the assembled files once no worker needs them. Blocks on the disk."""
         for path in self._files.iterdir():
             remove(path, missing_ok=True)
+
+    def _list_documents(self, course: int) -> list[DocumentRow]:
+        return list_course_documents(self._db, course) + class_answer_documents(self._db, course)
 
     def _build_documents(self, rows: Sequence[DocumentRow], script: str) -> list[Document]:
         return [self._build_document(row, script) for row in rows]

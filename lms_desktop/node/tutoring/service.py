@@ -59,6 +59,7 @@ from lms_desktop.protocol.tutor import (
     WorkerState,
 )
 from lms_desktop.school.machines.machines import gpu_host_ids
+from lms_desktop.school.messages.tutor_sources import class_answers_checksum
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.rules import active_rules_version
 from lms_desktop.trust.tutor_messages import TutorQuestion
@@ -114,6 +115,7 @@ class TutorService:
         )
         self._model_sync = ModelSync(folder, transport, self._online_hosts)
         self._model_jobs = ModelJobs(folder, server, self._watch_model)
+        self._class_answers: tuple[int, float] | None = None  # their checksum when last indexed
         self._hosts: tuple[int, ...] = ()
         self._last_seen: dict[int, float] = {}
         self._loads: dict[int, int] = {}
@@ -144,7 +146,7 @@ class TutorService:
 
     def start(self) -> None:
         """Load the GPU hosts and courses from the ledger and start the periodic task."""
-        self.on_ledger_changed(Changes.MACHINES | _DOCUMENT_CHANGES)
+        self.on_ledger_changed(Changes.MACHINES | Changes.MESSAGES | _DOCUMENT_CHANGES)
         self._tick_task = asyncio.create_task(self._tick_loop())
 
     async def close(self) -> None:
@@ -168,7 +170,10 @@ class TutorService:
             if was_host and not self.is_host:
                 self.dispatcher.release_all()
             self._update_desired_worker()
-        if changes & _DOCUMENT_CHANGES:
+        class_answers = self._class_answers
+        if changes & Changes.MESSAGES:  # most are private messages and read marks, which need no indexing
+            self._class_answers = class_answers_checksum(self._db)
+        if changes & _DOCUMENT_CHANGES or class_answers != self._class_answers:
             self._index_sync.on_documents_changed()
 
     def served_courses(self) -> set[int] | None:

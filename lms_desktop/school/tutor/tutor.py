@@ -52,7 +52,7 @@ from lms_desktop.school.schema import (
     length_range,
 )
 from lms_desktop.trust.tutor_messages import AnswerStatus
-from lms_desktop.wire import decode
+from lms_desktop.wire import decode, values_since
 
 ConversationId = Annotated[bytes, length_range(limits.CONVERSATION_ID_BYTES)]
 
@@ -335,16 +335,18 @@ class ExchangeRow(EncryptedRow):
     position: int
 
 
+@values_since(CLASS_ANSWER=2)
 class DocumentKind(StrEnum):
     """The type of a course document."""
 
     MATERIAL = "material"
     ASSIGNMENT = "assignment"
     SECTION = "section"
+    CLASS_ANSWER = "class_answer"
 
 
 class DocumentRow(Row):
-    """A material, heading or assignment with the text and files that the tutor indexes."""
+    """A material, heading, assignment or class answer with the text and files that the tutor indexes."""
 
     document: int
     kind: DocumentKind

@@ -187,6 +187,8 @@ class Passage:
         non_answers: Indices of the sentences that explain nothing (see `mark_non_answers`).
         multiple_choice: Those of `non_answers` that are a multiple-choice question or its options.
         block: Its place in the document's structure, or None if the document declares no roles.
+        is_class_answer: It is an instructor's answer. Its first sentence is the question, which is searched
+            but not quoted.
     """
 
     document: int
@@ -200,6 +202,7 @@ class Passage:
     non_answers: frozenset[int] = field(default=frozenset(), compare=False)
     multiple_choice: frozenset[int] = field(default=frozenset(), compare=False)
     block: RoleBlock | None = None
+    is_class_answer: bool = False
 
     @property
     def role(self) -> ContentRole | None:
@@ -298,6 +301,23 @@ def chunk_page(document: int, page: int, text: str) -> list[Passage]:
         consumed += length
         chunks.append(Passage(document, page, start, plain[start:end], spans, layout=layout))
     return chunks
+
+
+def chunk_class_answer(document: int, question: str, answer: str) -> Iterator[Passage]:
+    """Yield the passages of an instructor's answer, given as layout text. Each starts with the question."""
+    question = normalize_whitespace(question)
+    shift = len(question) + 1
+    for passage in chunk_page(document, 0, answer):
+        yield replace(
+            passage,
+            text=f"{question} {passage.text}",
+            sentences=(
+                (0, len(question)),
+                *((start + shift, end + shift) for start, end in passage.sentences),
+            ),
+            layout=f"{question}\n\n{passage.layout}",
+            is_class_answer=True,
+        )
 
 
 def normalize_for_index(text: str) -> str:

@@ -119,6 +119,9 @@ def mark_non_answers(passages: Iterable[Passage]) -> Iterator[Passage]:
     """Yield the passages, which must be in reading order, with their `non_answers` filled in."""
     for _, group in groupby(passages, lambda passage: (passage.document, passage.file)):
         file = list(group)
+        if file[0].is_class_answer:  # all of it is declared to be an answer
+            yield from file
+            continue
         if file[0].block is not None:
             yield from (replace(passage, non_answers=_declared_non_answers(passage)) for passage in file)
             continue

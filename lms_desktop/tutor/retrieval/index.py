@@ -25,7 +25,7 @@ import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
-from lms_desktop.documents.text.markup import read_content
+from lms_desktop.documents.text.markup import read_content, read_text_document
 from lms_desktop.documents.text.scripts import text_key
 from lms_desktop.errors import Text, join_texts, translatable
 from lms_desktop.file_types import FileType, file_type
@@ -35,6 +35,7 @@ from lms_desktop.system.limited_process import lower_thread_priority
 from lms_desktop.text.subtitles import belongs_to, is_subtitle
 from lms_desktop.tutor.ingest.chunking import (
     Passage,
+    chunk_class_answer,
     chunk_document,
     normalize_for_index,
 )
@@ -212,6 +213,11 @@ class CourseIndex:
             for index in range(len(passage.sentences))
         )
         return np.fromiter(flags, bool)
+
+    @cached_property
+    def class_answers(self) -> frozenset[int]:
+        """The IDs of the documents that are class answers."""
+        return frozenset(passage.document for passage in self.passages if passage.is_class_answer)
 
     def sentence_slice(self, row: int) -> slice:
         """Return the slice of `sentence_vectors` that belongs to `passages[row]`."""
@@ -490,12 +496,13 @@ class IndexStore:
         if content.is_complete:
             return
         if content.body_of is not None:
-            content.pages = {0: _read_body(content.body_of)}
+            passages = _chunk_body(content.body_of)
         else:
             extracted = yield from self._extract(content)
             if extracted is None or extracted.problem == "missing":
                 return
-        remaining = islice(chunk_document(0, content.pages), indexed_count, None)
+            passages = chunk_document(0, content.pages)
+        remaining = islice(passages, indexed_count, None)
         allowed = islice(remaining, max(0, MAX_PASSAGES_PER_COURSE - course_count))
         while batch := list(islice(allowed, _INSERT_BATCH_SIZE)):
             rows = [
@@ -706,13 +713,17 @@ def _list_names(names: Sequence[str]) -> str:
 
 def _body_content(document: Document) -> _Content:
     """Identify a body by its source, so that an unchanged page is not even parsed again."""
-    source = msgspec.msgpack.encode((document.title, document.text))
+    # Equal contents are loaded once, but equal class answers can have different audiences.
+    identity = document.document if document.kind == "class_answer" else None
+    source = msgspec.msgpack.encode((document.title, document.text, identity))
     return _Content(document.document, b"w" + hashlib.sha256(source).digest(), {}, body_of=document)
 
 
-def _read_body(document: Document) -> str:
-    text = read_content(document.text)
-    return sanitize_text(f"{document.title}\n\n{text}")
+def _chunk_body(document: Document) -> Iterator[Passage]:
+    if document.kind == "class_answer":  # messages are plain text
+        answer = read_text_document("answer.txt", document.text)
+        return chunk_class_answer(0, sanitize_text(document.title), sanitize_text(answer))
+    return chunk_document(0, {0: sanitize_text(f"{document.title}\n\n{read_content(document.text)}")})
 
 
 def _run_job(content: _Content, job: ExtractionJob | OcrJob) -> Generator[bool, None, ExtractedText | None]:
@@ -742,8 +753,10 @@ def _embed_batch(encoder: Encoder, passages: Mapping[bytes, Passage]) -> dict[by
 
 
 def _sentence_vectors(passage: Passage, matrix: FloatArray) -> FloatArray:
-    is_question = [passage.text.endswith(_QUESTION_MARKS, start, end) for start, end in passage.sentences]
     vectors = matrix[1:].copy()
+    if passage.is_class_answer:  # its question is the best guide to what it answers
+        return vectors
+    is_question = [passage.text.endswith(_QUESTION_MARKS, start, end) for start, end in passage.sentences]
     vectors[is_question] *= _QUESTION_PENALTY
     return vectors
 

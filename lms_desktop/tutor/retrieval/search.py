@@ -52,7 +52,8 @@ class Hit:
     def best_sentence(self) -> int:
         """The index of the explanation that scores highest. The passage must have `quotable_sentences`."""
         best = max(quotable_sentences(self.passage), key=self.sentence_scores.__getitem__)
-        return best + 1 if best in self.passage.non_answers else best  # a question introduces its answer
+        is_question = best in self.passage.non_answers or (self.passage.is_class_answer and best == 0)
+        return best + 1 if is_question else best  # a question introduces its answer
 
 
 def retrieve(
@@ -171,17 +172,17 @@ def _quote_passage(hit: Hit) -> QuotedPassage:
         first -= 1
     while last + 1 in quotable:
         last += 1
-    if first in passage.non_answers:
+    if first in passage.non_answers or (passage.is_class_answer and first == 0):
         first += 1
     spans = passage.sentences
     while first < best and not fits_in_quote(passage.excerpt(spans[first][0], spans[best][1])):
         first += 1  # the Markdown of a table is much longer than its text
     start = spans[first][0]
     source = passage.quote(start, spans[last][1], round(hit.score * 1000))
-    if first == last:
-        return source
     best = _choose_emphasis(hit, range(first, last + 1))
     best_start, best_end = without_heading(passage, best)
+    if (best_start, best_end) == (start, spans[last][1]):
+        return source
     before = passage.text[start:best_start]
     return msgspec.structs.replace(
         source,

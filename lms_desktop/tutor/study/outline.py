@@ -36,13 +36,16 @@ class Part:
 
 
 def build_outline(documents: Sequence[Document], passages: Sequence[Passage]) -> tuple[Part, ...]:
-    """Return the parts of a course's materials, in natural order of their names. Assignments are left out."""
+    """Return the parts of a course's materials, in natural order of their names.
+
+    Assignments and class answers are left out.
+    """
     rows = defaultdict(list)
     for row, passage in enumerate(passages):
         rows[passage.document, passage.file].append(row)
     parts = []
     for document in sorted(documents, key=_natural_key):
-        if document.kind != "assignment":
+        if document.kind not in ("assignment", "class_answer"):
             section = parse_reference(document.section)
             title = parse_reference(document.title)
             files = {file.number: file.name for file in document.files}

@@ -86,6 +86,8 @@ def continue_dialogue(request: AuthorisedQuestion, course: IndexedCourse) -> Dia
         return None
     is_course_question = decision.reason == RelevanceReason.ON_TOPIC and not routed.missing_words
     found = routed.evidence.quotes if is_course_question and routed.evidence is not None else ()
+    if found and found[0].document in course.index.class_answers:
+        return None  # it is quoted in the instructor's own words
     if found and not any(_is_same_passage(found[0], known) for known in topic.passages):
         sources = found
         turn = DialogueTurn(request.text, "", found)

@@ -280,6 +280,8 @@ class RetrievalThread(threading.Thread):
         if routed.rephrasings and shows_work(routed.classification.query, course.classifier):
             generation = None  # a rewording would show the model the earlier message
         decision, sources = select_sources(request, course, routed, will_generate=generation is not None)
+        if sources and sources[0].document in course.index.class_answers and not routed.rephrasings:
+            generation = None  # the instructor's own words need no paraphrase, which could change them
         has_only_assignments = {source.document for source in sources} <= {*course.tasks}
         is_first_answer = decision.reason in TOPICALITY_REASONS and not routed.rephrasings
         if is_first_answer and has_only_assignments and not course.is_complete:

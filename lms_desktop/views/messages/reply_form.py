@@ -9,7 +9,7 @@ from functools import partial
 
 import msgspec
 from PySide6.QtCore import QSize, Qt, Signal
-from PySide6.QtGui import QResizeEvent
+from PySide6.QtGui import QResizeEvent, QTextCursor
 from PySide6.QtWidgets import QRadioButton, QWidget
 from shiboken6 import isValid
 
@@ -17,6 +17,7 @@ from lms_desktop.client.courses import sources as sources_api
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.messages import threads as api
+from lms_desktop.client.messages.reply_drafts import draft_reply, latest_student_messages
 from lms_desktop.client.messages.threads import MessageThread, ThreadSummary
 from lms_desktop.client.session import WriteResult
 from lms_desktop.documents.preview.document import PreviewDocument
@@ -80,6 +81,7 @@ class ReplyForm(Card):
         self._on_change = on_change
         self._is_staff = staff
         self._summary: ThreadSummary | None = None
+        self._thread: MessageThread | None = None
         self._pages: list[Source] = []
         self.error_banner = FormErrorBanner(self)
         heading = _("Your reply") if staff else _("Write a reply")
@@ -107,6 +109,13 @@ class ReplyForm(Card):
         self._add = button(
             _("Cite a &page ..."), f"{name_prefix}.add_page", icon_name="plus", on_click=self._pick
         )
+        self._draft_button = button(
+            _("Start from the tutor's answer"),
+            f"{name_prefix}.draft",
+            kind="link",
+            tooltip=_("Fills in the reply for you to edit. Nothing is sent yet."),
+            on_click=self._start_draft,
+        )
         self._resolve_button = button(
             _("Mark as resolved"), f"{name_prefix}.resolve", on_click=self._toggle_resolved
         )
@@ -123,13 +132,9 @@ class ReplyForm(Card):
         for keys in ("Ctrl+Return", "Ctrl+Enter"):
             shortcut(self, keys, self.send.click, inside=True)
         self._audience_selector = wrap_layout(hbox(self.to_student, self.to_class, None, gap=16))
-        for item in (
-            self.error_banner,
-            self._audience_selector,
-            self._public_question_label,
-            self.public_question,
-            self.text,
-        ):
+        self.body.addWidget(self.error_banner)
+        self.body.addLayout(FlowLayout(self._audience_selector, self._draft_button, align_left=True))
+        for item in (self._public_question_label, self.public_question, self.text):
             self.body.addWidget(item)
         self.body.addWidget(self._citations_box)
         self.body.addWidget(self._audience)
@@ -152,6 +157,8 @@ class ReplyForm(Card):
         """Show the form for a thread. Each thread keeps its own autosave."""
         is_new_thread = self._summary is None or self._summary.question != thread.summary.question
         self._summary = thread.summary
+        self._thread = thread
+        self._draft_button.setVisible(self._is_staff and bool(latest_student_messages(thread)))
         relabel(
             self._resolve_button,
             _("Reopen") if thread.summary.state is ThreadState.RESOLVED else _("Mark as resolved"),
@@ -162,6 +169,7 @@ class ReplyForm(Card):
         )
         self.show()
         if is_new_thread:
+            self._tasks.cancel_key("draft")  # it must not arrive in another student's thread
             if self._autosave is not None:
                 self._autosave.stop()
             self.text.clear()
@@ -181,6 +189,7 @@ class ReplyForm(Card):
     def clear_thread(self) -> None:
         """Hide the form because no thread is selected."""
         self._summary = None
+        self._tasks.cancel_key("draft")
         self.hide()
 
     def input_text(self) -> str:
@@ -224,6 +233,22 @@ class ReplyForm(Card):
             )
         )
         self._audience.show()
+
+    def _start_draft(self) -> None:
+        self.error_banner.set_message("")
+        if self._thread is not None:
+            draft = self._insert_draft(self._thread)
+            self._tasks.start(draft, key="draft", busy=self._draft_button, on_error=self._on_error)
+
+    async def _insert_draft(self, thread: MessageThread) -> None:
+        """Add the tutor's answer after anything that is typed, as one edit that can be undone."""
+        draft = await draft_reply(self._session, thread)
+        self.text.moveCursor(QTextCursor.MoveOperation.End)
+        separator = "\n\n" if self.text.toPlainText().strip() else ""
+        self.text.insertPlainText(separator + draft.text)
+        for page in draft.pages:
+            self.add_page(page)
+        self.text.setFocus()
 
     # Citations
 

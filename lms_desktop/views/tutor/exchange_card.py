@@ -207,7 +207,7 @@ class _QuotesCard(Card):
             )
             for number, source in enumerate(sources, 1)
         ]
-        self.body.addWidget(label(_("From the course materials"), "eyebrow"))
+        self.body.addWidget(label(state.sources_title, "eyebrow"))
         toggles = []
         if (split := state.split_quote) is not None:
             passage = cards[0].findChild(_PassageLabel)

@@ -1,29 +1,53 @@
 """The staff tab that shows which pages a class asks about, and what the course does not cover."""
 
 from collections import Counter
+from collections.abc import Sequence
 
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.client.messages.threads import PublishedAnswer, unpublish_class_answer
 from lms_desktop.client.tutor.conversations import MAX_LISTED_EXCHANGES
 from lms_desktop.client.tutor.insights import Insights, QuestionGroup
 from lms_desktop.i18n import _
+from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import Page
+from lms_desktop.views.tutor.class_answer_dialog import ClassAnswerDialog
 from lms_desktop.views.tutor.exchange_card import create_source_card
 from lms_desktop.views.viewer.citation_panel import CitationPanel, CitationSplitter
-from lms_desktop.views.widgets.common import Banner, ScrollPage, clear_layout, label, vbox, wrap_layout
+from lms_desktop.views.widgets.common import (
+    Banner,
+    ScrollPage,
+    button,
+    clear_layout,
+    hbox,
+    label,
+    vbox,
+    wrap_layout,
+)
 from lms_desktop.views.widgets.tables import Column, Table
 
 
 class InsightsTab(QWidget):
-    """Two tables of question groups, beside the questions of the selected group. It shows no names."""
+    """Two tables of question groups and one of class answers, beside the selected row. It shows no names."""
 
     def __init__(self, page: Page) -> None:
         super().__init__()
+        self._page = page
         self.pages = self._create_table("insights.pages", _("Pages that students ask about"))
         self.not_covered = self._create_table("insights.not_covered", _("Not covered by the course"))
+        self.answers: Table[PublishedAnswer] = Table(
+            "insights.answers",
+            _("Class answers"),
+            [Column(_("Class answers"), lambda answer: answer.title, tip=lambda answer: answer.title)],
+            identity=lambda answer: answer.answer,
+            sortable=False,
+        )
+        self.answers.row_selected.connect(self._show_answer)
+        self.answers.hide()
+        self._is_staff = False
         self._unreadable = Banner("", "warning")
         self._details = vbox(gap=8)
-        self._shown: Insights | None = None
+        self._shown: tuple[Insights, Sequence[PublishedAnswer], bool] | None = None
         note = _("Based on the latest {count} messages that you can read. Off-topic messages are left out.")
         tables = wrap_layout(
             vbox(
@@ -31,6 +55,7 @@ class InsightsTab(QWidget):
                 self._unreadable,
                 self.pages,
                 self.not_covered,
+                self.answers,
                 gap=8,
             )
         )
@@ -60,18 +85,28 @@ class InsightsTab(QWidget):
         table.row_selected.connect(self._show_group)
         return table
 
-    def show_insights(self, insights: Insights) -> None:
-        """Fill the tables, and select the first group unless one is selected."""
-        if insights == self._shown:
+    def show_insights(
+        self, insights: Insights, answers: Sequence[PublishedAnswer], *, is_staff: bool
+    ) -> None:
+        """Fill the tables, and select the first group unless a row is selected.
+
+        `is_staff` means that the user may publish and withdraw answers, which a teaching assistant may not.
+        """
+        if (insights, answers, is_staff) == self._shown:
             return
-        self._shown = insights
+        self._shown = insights, answers, is_staff
+        self._is_staff = is_staff
+        self.answers.set_rows(answers)
+        self.answers.setVisible(bool(answers))
         self.pages.set_rows(insights.pages)
         self.not_covered.set_rows(insights.not_covered)
         unreadable = _("Messages that could not be read and are not counted: {count}")
         self._unreadable.set_message(
             unreadable.format(count=insights.unreadable) if insights.unreadable else "", "warning"
         )
-        if selected := self.pages.selected_row() or self.not_covered.selected_row():
+        if answer := self.answers.selected_row():
+            self._show_answer(answer)
+        elif selected := self.pages.selected_row() or self.not_covered.selected_row():
             self._show_group(selected)
         elif groups := insights.pages or insights.not_covered:
             (self.pages if insights.pages else self.not_covered).select(groups[0].title)
@@ -82,8 +117,17 @@ class InsightsTab(QWidget):
     def _show_group(self, group: QuestionGroup | None) -> None:
         if group is None:
             return
+        self.answers.clearSelection()
         (self.not_covered if group.source else self.pages).clearSelection()
         clear_layout(self._details)
+        if self._is_staff:
+            answer = button(
+                _("Answer for the &class ..."),
+                "insights.answer",
+                kind="primary",
+                on_click=lambda: ClassAnswerDialog(self, self._page.context, group).open(),
+            )
+            self._details.addLayout(hbox(answer, None))
         if (source := group.source) is not None:
             self._details.addWidget(
                 create_source_card("insights.source", source, 0, lambda: self._split.open_source(source))
@@ -93,3 +137,26 @@ class InsightsTab(QWidget):
             self._details.addWidget(
                 label(question if count == 1 else f"{question} ({count})", wrap=True, selectable=True)
             )
+
+    def _show_answer(self, answer: PublishedAnswer | None) -> None:
+        if answer is None:
+            return
+        self.pages.clearSelection()
+        self.not_covered.clearSelection()
+        clear_layout(self._details)
+        self._details.addWidget(label(answer.title, "strong", wrap=True))
+        self._details.addWidget(
+            label("  ·  ".join(filter(None, (answer.name, answer.assignment_title))), "small", wrap=True)
+        )
+        self._details.addWidget(label(answer.text, wrap=True, selectable=True))
+        if self._is_staff:
+            unpublish = button(
+                _("Unpu&blish"),
+                "insights.unpublish",
+                on_click=lambda: self._page.tasks.start(self._unpublish(answer), key="withdraw"),
+            )
+            self._details.addLayout(hbox(unpublish, None))
+
+    async def _unpublish(self, answer: PublishedAnswer) -> None:
+        await unpublish_class_answer(self._page.session, answer=answer.answer)
+        await notify_done(self._page.session, self._page.messages, _("Answer unpublished"))

@@ -19,6 +19,7 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_datetime, format_time_ago, now_ms
+from lms_desktop.client.messages.threads import list_class_answers
 from lms_desktop.client.tutor import conversations as conversations_api
 from lms_desktop.client.tutor import tutor as api
 from lms_desktop.client.tutor import tutor_settings as settings_api
@@ -70,7 +71,7 @@ MODE_TONES = {TutorMode.ON: "success", TutorMode.HINTS: "accent", TutorMode.OFF:
 class TutorManagementPage(Page):
     """Tabs for reviewing conversations and editing tutor settings. The route's `key` is the course."""
 
-    reload_on = Changes.TUTOR | Changes.COURSES | Changes.ASSIGNMENTS
+    reload_on = Changes.TUTOR | Changes.COURSES | Changes.ASSIGNMENTS | Changes.MESSAGES
     shortcut_help = (("Enter", N_("Edit the setting")), ("Esc", N_("Close the cited page")))
 
     def __init__(self, context: PageContext, route: Route) -> None:
@@ -168,9 +169,9 @@ class TutorManagementPage(Page):
         self.show_settings(await settings_api.list_settings(self.session, course=self._course))
         conversations = await conversations_api.list_course_conversations(self.session, course=self._course)
         self.conversations.show_conversations(course.content.title, conversations)
-        self.insights.show_insights(
-            await load_insights(self.session, course=self._course, conversations=conversations)
-        )
+        insights = await load_insights(self.session, course=self._course, conversations=conversations)
+        answers = await list_class_answers(self.session, course=self._course)
+        self.insights.show_insights(insights, answers, is_staff=course.is_staff)
         await self.skills.load()
         await self._load_state()
 

@@ -11,7 +11,9 @@ from lms_desktop.web.screens.files import FilesAddress, Origin
 def source_card(source: Source, number: int, course: int) -> Element:
     """Build a quote with a link to its place. `number` labels it, unless it is 0."""
     is_material = source.kind is DocumentKind.MATERIAL
-    if source.kind is DocumentKind.SECTION:
+    if source.kind is DocumentKind.CLASS_ANSWER:
+        href = link("class-answer", course, source.document)
+    elif source.kind is DocumentKind.SECTION:
         href = link("course", course)
     elif source.page:
         files = FilesAddress(Origin.MATERIAL if is_material else Origin.ATTACHMENTS, source.document)

@@ -349,7 +349,7 @@ def _quotes(state: ExchangeState, course: int) -> Content:
         cards[1:] = [
             disclosure(ngettext("{n} more source", "{n} more sources", more).format(n=more), cards[1:])
         ]
-    return bool(cards) and (h("h3", _("From the course materials")), cards)
+    return bool(cards) and (h("h3", state.sources_title), cards)
 
 
 def _review_questions(state: ExchangeState, course: int) -> Content:

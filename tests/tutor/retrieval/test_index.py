@@ -448,14 +448,21 @@ def test_edit_reads_only_its_page_and_embeds_only_its_passage(
     build(index, COURSE, music, Document(2, "material", "Sea", opening + " Salt comes from rivers."))
     before = index.load_course(COURSE)
     encoder.texts.clear()
-    read_body = Mock(wraps=under_test._read_body)
-    monkeypatch.setattr(under_test, "_read_body", read_body)
+    chunk_body = Mock(wraps=under_test._chunk_body)
+    monkeypatch.setattr(under_test, "_chunk_body", chunk_body)
     edited = Document(2, "material", "Sea", opening + " Salt comes from stones.")
     build(index, COURSE, music, edited)
-    read_body.assert_called_once_with(edited)
+    chunk_body.assert_called_once_with(edited)
     assert index.load_course(COURSE).parts[0] is before.parts[0]
     assert "Salt comes from stones." in encoder.texts
     assert not any(text.startswith("Sea") for text in encoder.texts)
+
+
+def test_equal_class_answers_are_indexed_separately(index: IndexStore) -> None:
+    """One may be for selected students, and must not hide the other from the class."""
+    answers = [Document(number, "class_answer", "Can we work in pairs?", "Yes.") for number in (1, 2)]
+    build(index, COURSE, *answers)
+    assert index.load_course(COURSE).class_answers == {1, 2}
 
 
 def test_build_completes_after_a_power_cut_at_any_step(

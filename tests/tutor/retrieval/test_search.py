@@ -8,7 +8,7 @@ import pytest
 
 from lms_desktop.documents.text.layout import table_row
 from lms_desktop.trust.tutor_messages import MAX_PASSAGE_LENGTH, QuotedPassage, extractive_answer
-from lms_desktop.tutor.ingest.chunking import Passage, chunk_page
+from lms_desktop.tutor.ingest.chunking import Passage, chunk_class_answer, chunk_page
 from lms_desktop.tutor.ingest.non_answers import mark_non_answers
 from lms_desktop.tutor.retrieval.bm25 import Bm25Index
 from lms_desktop.tutor.retrieval.index import CourseIndex
@@ -66,6 +66,11 @@ def test_the_sentence_below_a_heading_is_emphasised_without_it(heading: str) -> 
     assert emphasised(source) == "Red light is absorbed first."
 
 
+def test_a_lone_sentence_is_set_apart_from_its_heading() -> None:
+    (passage,) = chunk_page(1, 1, "Light\n\nRed light is absorbed first.")
+    assert emphasised(quote_around(passage, "Red")) == "Red light is absorbed first."
+
+
 @pytest.mark.parametrize(("opening", "expected"), [(0.75, "Red"), (0.5, "Divers")])
 def test_a_sections_opening_sentence_wins_only_a_near_tie(opening: float, expected: str) -> None:
     (passage,) = chunk_page(1, 1, "2. Light\n\nRed is absorbed first. Divers need a light to see colours.")
@@ -77,6 +82,12 @@ def test_a_sections_opening_sentence_wins_only_a_near_tie(opening: float, expect
 def test_a_short_fact_is_not_taken_for_a_heading(line: str) -> None:
     (passage,) = chunk_page(1, 1, f"{line}\n\nBring a lab coat to every lesson. We have spare goggles.")
     assert emphasised(quote_around(passage, line)).startswith(line)
+
+
+def test_a_class_answer_is_quoted_in_full_without_its_question() -> None:
+    answer = "Both count:\n\na) Explain the method in words.\n\nb) Show a trace. Is that clear?"
+    (passage,) = mark_non_answers(chunk_class_answer(1, "What must the report have?", answer))
+    assert quote_around(passage, "report").quote == answer
 
 
 def test_quote_stops_at_exercises(reef: Passage) -> None:

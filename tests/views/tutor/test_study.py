@@ -17,15 +17,16 @@ from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses import drafts, materials
-from lms_desktop.client.courses.sources import list_documents
-from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.courses.sources import list_documents, open_document
+from lms_desktop.client.errors import InvalidFileError, NodeRequestError
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.messages import threads
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.publishing import edit_quiz_settings, load_quiz, publish_quiz
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import wait_for_submission
-from lms_desktop.client.tutor import tutor
+from lms_desktop.client.tutor import conversations, tutor
 from lms_desktop.client.tutor.chat import ExchangeState
 from lms_desktop.client.tutor.practice import SelfMarkedQuestion
 from lms_desktop.demo.language_model import share_model
@@ -44,6 +45,7 @@ from tests.tutor.languages import HINDI_LINE, legacy_font_pdf
 from tests.tutor.scripted_gguf import write_scripted_gguf
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
+from tests.views.messages.threads import current_thread_id, navigate
 from tests.views.runner import Runner
 from tests.views.school import open_session
 
@@ -346,6 +348,81 @@ def test_instructor_sees_what_is_asked(biology: Biology, open_app: OpenApp, run:
         ("Enzyme conditions", 1)
     ]
     assert [group.title for group in insights.not_covered.rows.rows] == [absent]
+
+
+def test_the_next_student_gets_the_instructors_class_answer(
+    biology: Biology, open_app: OpenApp, run: Runner
+) -> None:
+    async def wait_for_index(count: int) -> None:
+        while True:
+            statuses = await tutor.get_index_status(biology.instructor, course=biology.course)
+            if [status.state for status in statuses].count(IndexState.INDEXED) == count:
+                return
+            await asyncio.sleep(0.1)
+
+    run(biology.start_tutor(None), timeout_s=TIMEOUT_S)
+    mia = open_app("B").sign_in("mia")
+    visit(mia, Route("ask", biology.course, "Biology"))
+    say(mia, "how do volcanoes form")
+    omar = open_app("A").sign_in("omar")
+    visit(omar, Route("tutor", biology.course))
+    omar.page.tabs.setCurrentWidget(omar.page.insights)
+    omar.wait_for_text("how do volcanoes form")
+    omar.press("insights.answer")
+    assert omar.find("class_answer.question").text() == "", "students' wording is private"
+    reply = "Magma rises where two plates meet."
+    omar.type("class_answer.text", reply)
+    omar.press("class_answer.ok")
+    omar.wait_for_text("Enter the question to show to the class.")
+    omar.type("class_answer.question", "How does a volcano form?")
+    omar.press("class_answer.ok")
+    omar.wait_until_closed("class_answer")
+    run(wait_for_index(len(PAGES) + 1), timeout_s=TIMEOUT_S)
+
+    mia.press("ask.new")
+    source = say(mia, "how are volcanoes made").sources[0]
+    assert source.quote == reply
+    mia.wait_for_text(f"{biology.instructor.person.name} answered “How does a volcano form?”")
+    assert run(open_document(biology.student, source=source))[1].endswith(reply.encode())
+
+    omar.wait_until(lambda: omar.page.insights.answers.rows.rows)
+    omar.page.insights.answers.select(source.document)
+    omar.wait_for_text(reply)
+    omar.press("insights.unpublish")
+    omar.wait_until(lambda: not omar.page.insights.answers.rows.rows)
+    mia.settle()
+    mia.press("ask.new")
+    state = say(mia, "how are volcanoes made")
+    assert not [shown for shown in (*state.sources, state.nearest) if shown and "volcano" in shown.location]
+    assert "Magma" not in mia.visible_text(mia.page)
+    with pytest.raises(InvalidFileError, match="withdrawn"):
+        run(open_document(biology.student, source=source))
+
+
+def test_a_reply_starts_from_the_tutors_answer_and_is_not_sent(
+    biology: Biology, open_app: OpenApp, run: Runner
+) -> None:
+    run(biology.start_tutor(None), timeout_s=TIMEOUT_S)
+    text = "why does an enzyme stop working when it is too hot"
+    question = run(threads.ask_instructor(biology.student, course=biology.course, text=text)).record_id
+    omar = open_app("A").sign_in("omar")
+    navigate(omar, "staff_questions")
+    omar.wait_until(lambda: any(row.question == question for row in omar.page.list.rows.rows))
+    omar.page.list.select(question)
+    omar.wait_until(lambda: current_thread_id(omar.page.thread_view) == question)
+    omar.type("staff_questions.reply", "Good question.")
+    omar.press("staff_questions.draft")
+    expected = f"Good question.\n\n{PAGES['Enzyme conditions']}"
+    run.until(lambda: omar.page.reply.text.toPlainText() != "Good question.", timeout_s=TIMEOUT_S)
+    assert omar.page.reply.text.toPlainText() == expected
+    assert len(run(threads.load_thread(biology.student, question=question)).posts) == 1
+    stored = run(conversations.list_course_conversations(biology.instructor, course=biology.course))
+    assert not stored, "the student's words must not be copied into the instructor's conversations"
+
+    omar.press("staff_questions.send")
+    omar.wait_until(lambda: len(omar.page.thread_view.current.posts) == 2)
+    reply = omar.page.thread_view.current.posts[1]
+    assert (reply.text, reply.pages[0].title) == (expected, "Enzyme conditions")
 
 
 @pytest.mark.slow
