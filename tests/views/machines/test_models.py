@@ -145,6 +145,7 @@ def test_administrator_tests_the_model_and_lets_it_hold_conversations(
         path = model.activate(tutor_dir, holds_conversations=False)
         model.answer = "Yes, that is right."
         ines.press("nav.machines")
+        ines.open_tab("machines.tabs", "Tutors")
         ines.press("machines.models", settle=False)
         dialog = ines.dialog("models")
         ines.wait_until(dialog.conversations.isEnabled)
