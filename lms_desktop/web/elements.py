@@ -96,6 +96,16 @@ def part(name: str, /, *refresh: str, **args: object) -> Element:
     return h("div.part", part=call(name, **args) | {"refresh": refresh})
 
 
+def seen_marker(name: str, /, *, version: object = "", **args: object) -> Element:
+    """Return a hidden `part` that calls `name` once, as soon as the tab is visible and has the focus.
+
+    It is called again when `version`, which identifies what was seen, changes.
+    """
+    marker = part(name, **args)
+    marker.attrs["data-when-active"] = True
+    return h("div", marker, hidden=True, id=f"{name}{version}")
+
+
 def storable(element: Element | None) -> Element | None:
     """Mark an element as safe to store on the device for offline use, and return it.
 

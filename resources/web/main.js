@@ -130,9 +130,13 @@ function showAge() {
   node?.toggleAttribute("data-stored", Boolean(isCopy));
 }
 
+const isActive = () => !document.hidden && document.hasFocus();
+
 /** Load a part. Requests that arrive meanwhile cause one more load. */
 async function load(node) {
   const state = parts.get(node);
+  state.awaitsUser = attrsOf(node)["data-when-active"] && !isActive();
+  if (state.awaitsUser) return;
   state.isStale = state.isLoading;
   if (state.isLoading) return;
   const { name, args } = attrsOf(node).part;
@@ -341,6 +345,9 @@ subscribe("status", (current) => {
   status = current;
   showScreen();
 });
+for (const event of ["focus", "visibilitychange"]) {
+  addEventListener(event, () => parts.forEach((state, node) => state.awaitsUser && load(node)), { capture: true });
+}
 const refreshIfVisible = () => document.hidden || refresh("changed"); // due dates pass without any event
 document.addEventListener("visibilitychange", refreshIfVisible);
 setInterval(refreshIfVisible, 60_000);

@@ -18,6 +18,7 @@ from lms_desktop.client.grading.release.grade_release import preview_release, re
 from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.courses.assignments import TopicMode
 from lms_desktop.school.discussions.listing import POSTS_PER_PAGE, list_unread_topic_replies
 from lms_desktop.school.discussions.posts import TopicPost
@@ -142,6 +143,8 @@ async def test_a_post_survives_a_lost_confirmation_once_and_its_grade_is_shown(c
             await save_grade_draft(staff, assignment=topic, row=row, points=800, feedback="Say why.")
             await release_grades(staff, preview=await preview_release(staff, assignment=topic))
             assert "View grade" in await tab.open(f"assignment/{topic}")
+            details = await load_assignment_details(classroom.students[0], assignment=topic)
+            assert details.deadline.status.has_unread_grade, "that screen only links to the grade"
             await tab.open("grades")
             text = await tab.follow("Later school days")
             assert text.index("8 of 10") < text.index("Say why.") < text.index("Yes")

@@ -15,6 +15,7 @@ from lms_desktop.client.grading.release.grade_release import preview_release, re
 from lms_desktop.client.home_access.devices import revoke_device
 from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.tutor.tutor import get_tutor_state
 from lms_desktop.demo.content.annotations import annotate_sample
 from lms_desktop.protocol.local import CatchUp, OfflineFiles
@@ -119,8 +120,18 @@ async def test_homework_at_night_is_graded_on_an_offline_laptop(
 
             await asyncio.gather(*(node.restart() for node in others))
             await grade_offline(lab, laptop, photos)
+
+            async def is_read() -> bool:
+                details = await load_assignment_details(lab.students[0], assignment=lab.assignment)
+                return not details.deadline.status.has_unread_grade
+
+            await page.evaluate("() => { document.hasFocus = () => false; }")  # Playwright fakes the focus.
             await tap(page, "New grade")
             await see(page, "17 of 20Clear sketches.")
+            await expect(page.locator("[aria-busy]")).to_have_count(0)
+            assert not await is_read()
+            await page.evaluate("() => { delete document.hasFocus; dispatchEvent(new Event('focus')); }")
+            await eventually(is_read)
             await tap(page, "View annotations")
             await see(page, "Say why the loop must end")
             await expect(page.locator(".sheet svg circle")).to_have_count(2)

@@ -12,15 +12,14 @@ from lms_desktop.web.elements import (
     Element,
     card,
     empty,
-    h,
     joined,
     link,
     not_found_error,
-    part,
     pill,
     row,
     rows,
     screen,
+    seen_marker,
 )
 from lms_desktop.web.rich_text import render_content
 
@@ -35,11 +34,11 @@ async def show_all(app: App, course: int = 0) -> Element:
 async def show(app: App, announcement: int) -> Element:
     session = await app.session()
     item = await _find(session, announcement)
-    seen = part("announcements.mark_seen", announcement=announcement, revision=item.revision)
+    seen = seen_marker("announcements.mark_seen", announcement=announcement, revision=item.revision)
     return screen(
         item.content.title,
         item.content.text and card("", render_content(item.content.text, item.course)),
-        item.new and h("div", seen, hidden=True),
+        item.new and seen,
         subtitle=joined(item.author_name, _byline(session, item)),
         back=link("announcements"),
         course=item.course,

@@ -49,6 +49,7 @@ from lms_desktop.web.elements import (
     row,
     rows,
     screen,
+    seen_marker,
     storable,
     storable_with_dates,
 )
@@ -129,18 +130,27 @@ def _topic_screen(
         # Only the stored copy of this screen lists unposted text here. The live screen shows it among the
         # posts.
         storable_with_dates(lambda: h("div.part"), lambda: saved_text),
+        shows_grade=shows_grade,
     )
 
 
-def _screen(details: api.AssignmentDetails, shortcut: Content, *content: Content) -> Element:
+def _screen(
+    details: api.AssignmentDetails, shortcut: Content, *content: Content, shows_grade: bool = True
+) -> Element:
     status = details.deadline.status
     summary = storable_with_dates(lambda: _summary(details), lambda: _summary(details, is_copy=True))
-    seen = part("assignment.mark_seen", assignment=details.row.assignment, revision=details.row.revision)
+    seen = seen_marker(
+        "assignment.mark_seen",
+        version=status.released,
+        assignment=details.row.assignment,
+        revision=details.row.revision,
+        shows_grade=shows_grade,
+    )
     return screen(
         details.row.content.title,
         h("div.overview", summary, shortcut),
         content,
-        h("div", seen, hidden=True, id=f"seen{status.released}"),
+        seen,
         subtitle=status.course_title,
         back=link("course", details.row.course),
         course=details.row.course,
@@ -194,11 +204,12 @@ def _summary(details: api.AssignmentDetails, *, is_copy: bool = False) -> Elemen
     return h("p.summary", status, joined(due, format_grading(details.row.content)))
 
 
-async def mark_seen(app: App, *, assignment: str, revision: str) -> None:
+async def mark_seen(app: App, *, assignment: str, revision: str, shows_grade: bool) -> None:
     session = await app.session()
     details = await api.load_assignment_details(session, assignment=int(assignment))
     await mark_assignment_seen(session, details.deadline.status, revision=int(revision))
-    await api.mark_grade_seen(session, assignment=int(assignment))
+    if shows_grade:
+        await api.mark_grade_seen(session, assignment=int(assignment))
 
 
 async def _list_notices(

@@ -26,6 +26,7 @@ from lms_desktop.web.elements import (
     row,
     rows,
     screen,
+    seen_marker,
 )
 
 
@@ -58,7 +59,6 @@ def _subject(subject: CardSubject) -> Element:
 async def show(app: App, term: int) -> Element:
     session = await app.session()
     report = await _load(session, term)
-    await mark_card_seen(session, term)
     text = report.text
     download = button(_("Download the PDF"), call("report_cards.save", term=term), "download", "primary")
     return screen(
@@ -67,9 +67,14 @@ async def show(app: App, term: int) -> Element:
         [_subject(subject) for subject in text.subjects],
         text.comment and card(_("Class teacher's comment"), h("p.verbatim", text.comment, dir="auto")),
         card("", facts(card_facts(report, session.zone))),
+        seen_marker("report_cards.mark_seen", version=report.signed, term=term),
         subtitle=joined(text.student, text.term),
         back=link("grades"),
     )
+
+
+async def mark_seen(app: App, *, term: str) -> None:
+    await mark_card_seen(await app.session(), int(term))
 
 
 async def save(app: App, *, term: str) -> Effect:

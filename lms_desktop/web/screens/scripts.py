@@ -47,6 +47,7 @@ from lms_desktop.web.elements import (
     part,
     pill,
     screen,
+    seen_marker,
 )
 from lms_desktop.web.photos import JPEG
 from lms_desktop.web.progress import updating
@@ -68,10 +69,7 @@ def summary_part(row: AssignmentRow) -> Element | None:
 
 async def summary(app: App, *, course: str, assignment: str, is_quiz: bool) -> Element | None:
     session = await app.session()
-    script, _seen = await asyncio.gather(
-        load_own_script(session, course=int(course), assignment=int(assignment)),
-        mark_script_seen(session, assignment=int(assignment)),
-    )
+    script = await load_own_script(session, course=int(course), assignment=int(assignment))
     if script is None:
         return None
     actions = (
@@ -83,7 +81,12 @@ async def summary(app: App, *, course: str, assignment: str, is_quiz: bool) -> E
         h("p", describe_script(script)),
         banner(describe_missing_pages(script), "warning"),
         bool(script.pages) and h("div.actions", actions),
+        seen_marker("scripts.mark_seen", version=hash(encode(script)), assignment=assignment),
     )
+
+
+async def mark_seen(app: App, *, assignment: str) -> None:
+    await mark_script_seen(await app.session(), assignment=int(assignment))
 
 
 async def _load(session: Session, assignment: int) -> tuple[AssignmentRow, Script, Marks]:
