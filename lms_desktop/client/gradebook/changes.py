@@ -24,6 +24,7 @@ from lms_desktop.client.gradebook.book import (
 )
 from lms_desktop.client.gradebook.explanation import format_percent, format_term_totals, format_total
 from lms_desktop.client.gradebook.loading import GradebookLoader
+from lms_desktop.client.gradebook.terms import describe_period, narrow_to_term
 from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.keys.encryption import GradeContent
@@ -65,6 +66,26 @@ async def preview_changes(session: Session, course: int, *edits: Edit, student: 
     """Return the changes that `edits` would make, by student and column. See `load_baseline`."""
     book = await load_baseline(session, course, student)
     return await asyncio.to_thread(find_changes, book, edits, await session.now_ms())
+
+
+async def preview_in_term(
+    session: Session, course: int, item: int, edit: Edit
+) -> tuple[str, list[GradeChange]]:
+    """Like `preview_changes`, but with the totals of the item's term if it has one, as in the gradebook.
+
+    Returns:
+        The period's name as in `describe_period`, and the changes.
+    """
+    book = await load_baseline(session, course)
+    now = await session.now_ms()
+    term = next((column.find_term(book.terms) for column in book.items if _matches(column, item)), None)
+
+    def calculate(*edits: Edit) -> Gradebook:
+        return narrow_to_term(apply_edits(book, edits, now), term.id if term else None)
+
+    before = await asyncio.to_thread(calculate)
+    after = await asyncio.to_thread(calculate, edit)
+    return describe_period(after), await asyncio.to_thread(compare, before, after)
 
 
 def find_changes(book: Gradebook, edits: Sequence[Edit], now: int) -> list[GradeChange]:

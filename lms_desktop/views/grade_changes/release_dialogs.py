@@ -16,7 +16,7 @@ from lms_desktop.client.grading.regrade_requests import describe_window
 from lms_desktop.client.grading.release.grade_release import ReleaseLine, ReleasePreview, release_grades
 from lms_desktop.client.grading.release.regrading import regrade
 from lms_desktop.client.keys.encryption import GradeContent
-from lms_desktop.i18n import _, ngettext
+from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.views.grade_changes.change_history import history_card
 from lms_desktop.views.grade_changes.preview import ChangesTable, add_selection_links, conflict_banner
@@ -26,6 +26,8 @@ from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, hbox, lab
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tables import CellCheck, Column, Table
+
+_IRREVERSIBLE = N_("You can update a released grade, but you cannot hide it again.")
 
 
 def _content(line: ReleaseLine) -> GradeContent:
@@ -51,9 +53,8 @@ class ReleaseDialog(Dialog):
         *,
         student: int | None = None,
     ) -> None:
-        super().__init__(
-            parent, "release", _("Release grades"), "", context.messages, risk="visible", width=960
-        )
+        title = _("Release grades for “{title}”").format(title=preview.title)
+        super().__init__(parent, "release", title, "", context.messages, risk="visible", width=960)
         self._context = context
         self._preview = preview
         self._ready = frozenset(line.row.student for line in preview.lines if line.will_release)
@@ -68,10 +69,8 @@ class ReleaseDialog(Dialog):
         set_visible(self.table, bool(listed))
         self.table.fit_to_rows(9)
         self.table.select(student)
-        notice = label(
-            _("You can update a released grade, but you cannot hide it again."), "muted", wrap=True
-        )
-        actions = hbox(notice, stretch=0)
+        self._notice = label(_(_IRREVERSIBLE), "muted", wrap=True)
+        actions = hbox(self._notice, stretch=0)
         add_selection_links(actions, "release", self._ready, self._select)
         conflicts = [f"{line.row.name} ({line.reason})" for line in preview.lines if line.has_conflict]
         self.add(conflict_banner(conflicts), self._summary, _stale_zero_banner(preview))
@@ -152,7 +151,13 @@ class ReleaseDialog(Dialog):
     async def _load_changes(self) -> None:
         release = changes.release_drafts(self._preview.assignment, self._ready)
         assignment = await get_assignment(self._context.session, self._preview.assignment)
-        for change in await changes.preview_changes(self._context.session, assignment.course, release):
+        period, effects = await changes.preview_in_term(
+            self._context.session, assignment.course, assignment.assignment, release
+        )
+        if period:
+            totals = _("Totals are for {period}.").format(period=period)
+            self._notice.setText(f"{totals} {_(_IRREVERSIBLE)}")
+        for change in effects:
             if change.title == assignment.content.title:
                 self._changes[change.student] = change
             else:  # Only a total changes.
@@ -162,22 +167,27 @@ class ReleaseDialog(Dialog):
     def _select(self, students: frozenset[int]) -> None:
         self._selected = students
         count = len(students)
-        released_count = len(self._already_released)
-        if released_count:
-            text = ngettext(
-                "{ready} will be released now, {skipped} skipped, {n} was already released.",
-                "{ready} will be released now, {skipped} skipped, {n} were already released.",
-                released_count,
-            )
-        else:
-            text = _("{ready} will be released now, {skipped} skipped.")
-        skipped = len(self._preview.lines) - count - released_count
-        self._summary.set_message(text.format(ready=count, skipped=skipped, n=released_count), "accent")
+        self._summary.set_message(self._summarize(), "accent")
         relabel(
             self.submit_button, ngettext("&Release {n} grade", "&Release {n} grades", count).format(n=count)
         )
         self.submit_button.setEnabled(count > 0 and not self.tasks.is_running("work"))
         self.table.viewport().update()
+
+    def _summarize(self) -> str:
+        """Count each student once. Only one with a grade that is withheld or not selected is skipped."""
+        ready = len(self._selected)
+        listed = {line.row.student for line in self.table.rows.rows}
+        skipped = len(listed - self._selected - self._already_released)
+        released = len(self._already_released)
+        ungraded = len(self._preview.lines) - ready - skipped - released
+        others = (
+            (skipped, ngettext("{n} is skipped.", "{n} are skipped.", skipped)),
+            (released, ngettext("{n} was already released.", "{n} were already released.", released)),
+            (ungraded, ngettext("{n} student has no grade.", "{n} students have no grade.", ungraded)),
+        )
+        first = _("{n} will be released now.").format(n=ready)
+        return " ".join([first, *(text.format(n=count) for count, text in others if count)])
 
     async def _release(self) -> None:
         preview = self._preview.only_for(self._selected)

@@ -17,6 +17,7 @@ from PySide6.QtWidgets import QAbstractScrollArea, QTabWidget, QWidget
 from lms_desktop.assessment.annotations import Annotation, AnnotationKind
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.feedback.comment_bank import (
     Comment,
     apply_points_adjustment,
@@ -496,15 +497,37 @@ class GradingPage(Page):
         self.list.select(rows[min(max(index + offset, 0), len(rows) - 1)].student)
 
     def save_and_next(self) -> None:
-        """Save the draft and move to the next student's points field."""
+        """Save the draft and move to the next student's points field.
+
+        While any work remains to grade, students who submitted nothing are skipped.
+        """
         if not self.form.check_points():
             return
         before = self._row
-        self.move_selection(1)
+        if (student := self._find_next_work()) is not None:
+            self.list.select(student.student)
+        else:
+            self.move_selection(1)
         if self._row is before:
             self._save_form()
             self.messages.info(_("You have reached the last student"))
         self._focus_score()
+
+    def _find_next_work(self) -> GradingRow | None:
+        """Return the next student with work, or else the first to grade. None if nobody is left to grade."""
+        rows = [self.autosaver.with_local_edits(row) for row in self.list.rows.rows]
+        index = next((n for n, row in enumerate(rows) if self._row and row.student == self._row.student), -1)
+        criterion = self.form.rubric.pinned_criterion
+        ungraded = [row for n, row in enumerate(rows) if n != index and needs_grading(row, criterion)]
+        if not ungraded:
+            return None
+        now = now_ms()
+        with_work = (
+            row
+            for row in rows[index + 1 :]
+            if row.status_at(now).is_received or needs_grading(row, criterion)
+        )
+        return next(with_work, ungraded[0])
 
     def next_ungraded(self) -> None:
         """Select the next student who needs grading, wrapping around at the end."""

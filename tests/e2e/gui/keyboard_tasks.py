@@ -193,7 +193,7 @@ class KeyboardScenario:
                 )
                 await omar.settle()
         await omar.press_button("grading.release")
-        await omar.wait_for_text("10 will be released now, 0 skipped.")
+        await omar.wait_for_text("10 will be released now.")
         await omar.press_button("release.ok")
         await eventually(
             lambda: all(row.released is not None for row in omar.page.list.rows.rows), "all released"

@@ -14,7 +14,7 @@ from tests.e2e.lab import sign_in
 from tests.support.grades.terms import define_terms
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
-from tests.views.gradebook_page import mia
+from tests.views.gradebook_page import enter, mia
 
 
 def open_gradebook(actor: Actor) -> int:
@@ -184,6 +184,22 @@ def test_status_line_is_readable_on_a_laptop_with_terms(open_app) -> None:
     omar.settle()
     assert omar.find("gradebook.term_grades").isVisible()
     assert omar.page._status.text() == omar.page._status.full_text
+
+
+def test_release_names_the_assignment_and_shows_the_totals_of_its_term(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    omar.run(define_terms(omar.run(sign_in(omar.school, "ines"))))
+    open_gradebook(omar)
+    heading = next(heading for heading in shown(omar) if select(omar, heading) == "18")
+    enter(omar, "10")
+    omar.press("gradebook.release")
+    dialog = omar.dialog("release")
+    omar.wait_for_text("Totals are for Autumn")
+    assert heading.split(" / ")[0] in omar.visible_text(dialog)
+    assert "skipped" not in omar.visible_text(dialog)
+    (line,) = (line for line in dialog.table.rows.rows if line.row.student == mia(omar).student)
+    cells = {column.title: column.text(line) for column in dialog.table.rows.columns}
+    assert (cells["Total before"], cells["Total after"]) == ("90% (A)", "50% (F)")
 
 
 def test_gradebook_opens_on_the_current_term_with_one_total(open_app) -> None:

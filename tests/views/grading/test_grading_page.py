@@ -726,7 +726,7 @@ def test_grades_are_released_only_to_the_selected_students(grader: Actor, scenar
         QTest.mouseClick(table.viewport(), Qt.MouseButton.LeftButton, pos=centre)
     assert dialog.submit_button.text() == "&Release 2 grades"
     QTest.keyClick(table, Qt.Key.Key_Space)
-    assert "1 will be released now, 1 skipped, 1 was already released." in grader.visible_text(dialog)
+    assert "1 will be released now. 1 is skipped. 1 was already released." in grader.visible_text(dialog)
     grader.press("release.ok", settle=False)
     grader.wait_until_closed("release")
     assert [row.released is not None for row in committed_rows(grader, scenario)] == [True, True, False]

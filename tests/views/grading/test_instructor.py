@@ -255,7 +255,7 @@ def test_grade_release_and_correct_by_keyboard(omar: Actor, open_app) -> None:
     omar.find("grading.release").setFocus()
     omar.press_keys("Return")
     dialog = omar.dialog("release")
-    assert "2 will be released now, 1 skipped." in omar.visible_text(dialog)
+    assert "2 will be released now. 1 student has no grade." in omar.visible_text(dialog)
     omar.press("release.ok", settle=False)
     omar.wait_until_closed("release")
     omar.window.activateWindow()

@@ -136,7 +136,7 @@ def grade_and_release(omar: Actor, students: list[Session]) -> None:
         omar.page.quiz.focus_score()
         omar.type(omar.window.focusWidget().objectName(), "0.5")
     omar.press("grading.release")
-    omar.wait_for_text("12 will be released now, 0 skipped")
+    omar.wait_for_text("12 will be released now.")
     confirm(omar, "release")
 
 

@@ -88,12 +88,14 @@ class ReleasePreview:
     Attributes:
         shows_answers_early: Results include a quiz's answer key, and some students can still take it.
         unassigned_pages: How many scanned pages have no student yet.
+        title: The assignment's.
     """
 
     assignment: int
     lines: tuple[ReleaseLine, ...]
     shows_answers_early: bool = False
     unassigned_pages: int = 0
+    title: str = ""
 
     def only_for(self, students: Collection[int]) -> "ReleasePreview":
         """Return a copy of this preview that releases only the grades of `students`."""
@@ -153,6 +155,7 @@ async def preview_release(
         tuple(lines),
         _shows_answers_early(grading_list, await session.now_ms()),
         await count_unassigned_pages(session, grading_list.row),
+        grading_list.row.content.title,
     )
 
 

@@ -128,7 +128,7 @@ async def release_grades(story: PaperStory) -> None:
     await story.photograph("before-release", mia)
     omar = await story.sit_down("omar")
     await omar.click("grading.release")
-    await omar.wait_for_text("29 will be released now, 1 skipped.")
+    await omar.wait_for_text("29 will be released now.")
     lines = read_table(await omar.find("release.lines"))
     assert len(lines) == 29
     assert ABSENT not in [line[0] for line in lines]
