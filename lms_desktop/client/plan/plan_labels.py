@@ -55,6 +55,7 @@ class PlanLabels:
         completions: For instructors, how many students have done each record.
         index_statuses: For instructors, whether the tutor has read each material.
         solved: By stable ID, the title and last deadline (Unix ms) of assignments with unreleased solutions.
+        scores: A student's own, such as "27 / 30", by assignment ID. They replace the badge "Graded".
     """
 
     plan: Plan
@@ -64,6 +65,7 @@ class PlanLabels:
     completions: dict[int, int] = field(default_factory=dict)
     index_statuses: dict[int, DocumentStatus] = field(default_factory=dict)
     solved: dict[int, tuple[str, int | None]] = field(default_factory=dict)
+    scores: dict[int, str] = field(default_factory=dict)
 
     def details(self, item: PlanItem) -> list[str]:
         """Return the phrases that go with an item's title."""
@@ -140,7 +142,8 @@ class PlanLabels:
         badges = []
         if item.status is not None:
             state = item.status.status_at(now_ms()).state
-            badge = countdown_badge(item.status, now_ms(), self.zone)
+            score = self.scores.get(item.record)
+            badge = (score, "accent") if score else countdown_badge(item.status, now_ms(), self.zone)
             if state in (WorkState.EXEMPT, WorkState.NOT_ASSIGNED):
                 return [badge]
             if state not in (WorkState.NOT_OPEN, WorkState.CLOSED):  # The next badge says these, with a date.

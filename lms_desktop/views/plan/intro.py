@@ -15,7 +15,7 @@ from lms_desktop.views.widgets.theme import course_role
 
 
 class ProgressCard(Card):
-    """How much of the course a student has done, and what comes next."""
+    """How much of the course a student has done, and what comes next. It stays in view above the plan."""
 
     def __init__(self, on_continue: Callable[[], None]) -> None:
         self._icon = IconLabel("page", size=26)
@@ -28,7 +28,7 @@ class ProgressCard(Card):
         self._continue = button(_("&Continue"), "course.continue", kind="primary", on_click=on_continue)
         texts = vbox(self._caption, self._title, gap=1)
         meter = vbox(None, self._count, self._bar, None, gap=4)
-        super().__init__(hbox(self._icon, texts, meter, self._continue, gap=14, stretch=1), padding=14)
+        super().__init__(hbox(self._icon, texts, meter, self._continue, gap=14, stretch=1), padding=10)
 
     def show_progress(self, labels: PlanLabels) -> None:
         plan = labels.plan
@@ -83,26 +83,20 @@ class SetupCard(Card):
 
 
 class PlanIntro(QWidget):
-    """The course description and the progress or set-up card above the plan. It scrolls with the list."""
+    """The course description and the set-up card above the plan. It scrolls with the list."""
 
-    def __init__(
-        self, on_continue: Callable[[], None], setup_steps: Mapping[str, Callable[[], None]]
-    ) -> None:
+    def __init__(self, setup_steps: Mapping[str, Callable[[], None]]) -> None:
         super().__init__()
         self._description = label("", "muted", wrap=True)
-        self._progress = ProgressCard(on_continue)
         self._setup = SetupCard(setup_steps)
         self._empty = EmptyState("book", "", " ")
-        self.setLayout(
-            vbox(self._description, self._progress, self._setup, self._empty, gap=12, margins=(0, 0, 0, 12))
-        )
+        self.setLayout(vbox(self._description, self._setup, self._empty, gap=12, margins=(0, 0, 0, 12)))
 
     def show_plan(self, labels: PlanLabels, *, is_empty: bool) -> None:
         """Update the cards. `is_empty` says that nothing is listed, perhaps because of a filter."""
         plan = labels.plan
         self._description.setText(plan.course.content.description)
         self._description.setVisible(bool(plan.course.content.description))
-        self._progress.show_progress(labels)
         self._setup.show_plan(plan)
         if plan.items:
             title = _("No matching items")

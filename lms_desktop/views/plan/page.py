@@ -22,6 +22,7 @@ from lms_desktop.client.courses.plan import (
 )
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.grading.student.own_grades import load_scores
 from lms_desktop.client.plan.plan_labels import KINDS, PlanLabels
 from lms_desktop.client.tutor.tutor import get_index_status
 from lms_desktop.i18n import N_, _, ngettext
@@ -33,7 +34,7 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.text.folding import fold_text
 from lms_desktop.views.courses.dialogs import EnrolDialog
 from lms_desktop.views.plan.actions import PlanActions
-from lms_desktop.views.plan.intro import PlanIntro
+from lms_desktop.views.plan.intro import PlanIntro, ProgressCard
 from lms_desktop.views.plan.plan_list import PlanList
 from lms_desktop.views.plan.rows import RowHandlers
 from lms_desktop.views.screen.item_routes import item_route
@@ -106,7 +107,8 @@ class PlanPage(Page):
             "assignment": lambda: self._actions.add(ItemKind.ASSIGNMENT, Placement()),
             "enrol": lambda: EnrolDialog(self, context, self._course, self.refresh).open(),
         }
-        self._intro = PlanIntro(self._continue, steps)
+        self._progress = ProgressCard(self._continue)
+        self._intro = PlanIntro(steps)
         handlers = RowHandlers(
             self._open,
             lambda key, is_selected: self.list.select(key, is_selected),
@@ -122,7 +124,11 @@ class PlanPage(Page):
         self._index_timer = QTimer(self, singleShot=True, interval=context.intervals.index_poll_ms)
         self._index_timer.timeout.connect(self._poll_index)
         self.set_content(
-            wrap_layout(vbox(self._build_toolbar(), self.list, gap=10, margins=(0, 10, 0, 0), stretch=1))
+            wrap_layout(
+                vbox(
+                    self._progress, self._build_toolbar(), self.list, gap=10, margins=(0, 10, 0, 0), stretch=2
+                )
+            )
         )
 
     @property
@@ -222,6 +228,8 @@ class PlanPage(Page):
         labels = PlanLabels(plan, session.zone, plan.course.is_student or self._state.is_student_view)
         if labels.shows_progress:
             labels.next_item = plan.next_item(now_ms())
+            statuses = [item.status for item in plan.items if item.status is not None]
+            labels.scores = await load_scores(session, self._course, statuses)
         if plan.course.is_staff:
             labels.completions = await self._load_completions()
             if any(item.solves for item in plan.items):
@@ -308,6 +316,7 @@ class PlanPage(Page):
             self._labels,
             partial(self._matches, words, name) if words or self._filter.currentIndex() else None,
         )
+        self._progress.show_progress(self._labels)
         self._intro.show_plan(self._labels, is_empty=not self.list.matching.items)
 
     def on_leave(self) -> None:

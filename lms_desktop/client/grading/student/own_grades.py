@@ -1,23 +1,27 @@
 """A student's own list of grades."""
 
+from collections.abc import Sequence
+
 from msgspec.structs import asdict
 
 from lms_desktop.client.courses.granted_time import excuse_granted_time
+from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.statuses import classify_grades, grade_result
 from lms_desktop.client.submissions.own_work import OwnWork, load_own_work
-from lms_desktop.client.submissions.scores import OwnGrade, count_own_grades
+from lms_desktop.client.submissions.scores import OwnGrade, count_own_grades, load_submission_times
 from lms_desktop.client.submissions.status_labels import work_badge
 from lms_desktop.client.submissions.student_assignment import (
     ReleasedGrade,
 )
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
+from lms_desktop.school.grading.grades import list_student_grades
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
-from lms_desktop.school.submissions.work_status import GradeResult, WorkFacts
+from lms_desktop.school.submissions.work_status import GradeResult, WorkFacts, WorkState
 from lms_desktop.school.years import ALL_COURSES, CourseScope
 
 
@@ -77,12 +81,43 @@ def status_badge(entry: StudentGradeEntry) -> tuple[str, str]:
 
 def format_score(entry: StudentGradeEntry) -> str:
     """Format the points that count for a list, as in "7 / 10 (late)"."""
-    if entry.grading is GradingType.UNGRADED:
+    return _format_own_grade(entry, OwnGrade(entry.content, entry.late_penalty))
+
+
+def _format_own_grade(status: SubmissionStatusRow, grade: OwnGrade) -> str:
+    points = grade.content.points
+    if status.grading is GradingType.UNGRADED:
         return _("Ungraded")
-    if entry.grading is GradingType.COMPLETION and entry.earned is not None and not entry.late_penalty:
-        return format_grade(entry.content.points, entry.grading)
-    score = f"{format_points(entry.earned)} / {format_points(entry.points)}"
-    return _("{grade} (late)").format(grade=score) if entry.late_penalty else score
+    if status.grading is GradingType.COMPLETION and points is not None and not grade.late_penalty:
+        return format_grade(points, status.grading)
+    earned = None if points is None else points - grade.late_penalty
+    score = f"{format_points(earned)} / {format_points(status.points)}"
+    return _("{grade} (late)").format(grade=score) if grade.late_penalty else score
+
+
+async def load_scores(
+    session: Session, course_id: int, statuses: Sequence[SubmissionStatusRow]
+) -> dict[int, str]:
+    """Return `format_score` of the student's graded work among one course's `statuses`, by assignment ID.
+
+    The result is empty if a late deduction cannot be calculated. My work explains why.
+    """
+    now = now_ms()
+    graded = {row.released: row for row in statuses if row.status_at(now).state is WorkState.GRADED}
+    if not graded:
+        return {}
+    rows = await session.query(
+        list_student_grades, session.person.number, scope=CourseScope(course=course_id)
+    )
+    pairs = [(row, graded[row.grade]) for row in rows if row.grade in graded]
+    try:
+        grades = await count_own_grades(session, pairs, await load_submission_times(session, rows))
+    except CannotDecryptError:
+        return {}
+    return {
+        status.assignment: _format_own_grade(status, grade)
+        for (_row, status), grade in zip(pairs, grades, strict=True)
+    }
 
 
 def format_released_grade(grade: ReleasedGrade) -> str:
