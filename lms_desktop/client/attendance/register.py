@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date, timedelta
 from fractions import Fraction
+from itertools import groupby
 from typing import Final, NamedTuple
 
 from lms_desktop.assessment.totals import to_percent
@@ -98,6 +99,18 @@ class AttendanceSummary:
     def percent(self) -> int | None:
         """`rate` in hundredths of a per cent."""
         return None if self.rate is None else to_percent(self.rate, 1)
+
+    def by_week(self) -> dict[date, AttendanceCounts]:
+        """Return the agreed marks of each week that has lessons, by its first lesson's day, oldest first."""
+        weeks = {}
+        for _week, group in groupby(self.marks, key=lambda pair: pair[0].day.isocalendar()[:2]):
+            lessons = list(group)
+            counts = Counter(mark for _key, mark in lessons)
+            first_lesson, _mark = lessons[0]
+            weeks[first_lesson.day] = AttendanceCounts(
+                counts[Mark.PRESENT], counts[Mark.LATE], counts[Mark.ABSENT], counts[Mark.EXCUSED]
+            )
+        return weeks
 
     def count(self, mark: Mark | None) -> int:
         """Return the number of lessons in which the student has `mark`. None counts the disputed lessons."""

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from lms_desktop.client.gradebook.explanation import format_total, summarize_term_totals
 from lms_desktop.client.gradebook.own_gradebooks import load_own_gradebooks
+from lms_desktop.client.gradebook.results import ItemResult, list_results
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.own_work import OwnWork, load_own_work
 from lms_desktop.i18n import _
@@ -18,12 +19,14 @@ class OwnTotal:
     Attributes:
         total: The total of the whole course. Beside the totals of terms, it is labelled as the whole year's.
         terms: The total of each term on one line, or "" if the course has no terms.
+        results: See `list_results`.
     """
 
     course: CourseRow
     title: str
     total: str
     terms: str
+    results: tuple[ItemResult, ...]
 
 
 async def load_own_totals(session: Session, scope: CourseScope = ALL_COURSES) -> list[OwnTotal]:
@@ -48,5 +51,5 @@ async def calculate_own_totals(session: Session, work: OwnWork) -> list[OwnTotal
             total = format_total(book.scheme, line.percent)
             if terms:
                 total = _("{term}: {total}").format(term=_("Whole year"), total=total)
-            totals.append(OwnTotal(book.course, book.title, total, terms))
+            totals.append(OwnTotal(book.course, book.title, total, terms, tuple(list_results(book, line))))
     return totals

@@ -55,7 +55,7 @@ class StudentProfile:
 
     Attributes:
         erased_at: When their data was last erased, in Unix ms, or 0.
-        standings: Current courses first.
+        standings: Current courses first, and among them those with coursework.
     """
 
     person: PersonRow
@@ -88,7 +88,7 @@ async def load_student_profile(session: Session, student: int) -> StudentProfile
             standings += await _load_standing(session, course, people[0])
         except CannotDecryptError as error:
             unreadable.append(UnreadableCourse(course, str(error)))
-    standings.sort(key=lambda standing: not standing.is_current)
+    standings.sort(key=lambda standing: (not standing.is_current, not standing.book.items))
     (erasure,) = await session.query(list_last_erasures, (student,))
     erased_at = erasure.timestamp if standings or unreadable else 0
     threads = await list_threads_with(session, student=student)

@@ -17,7 +17,7 @@ from lms_desktop.documents.preview.content import (
     RichText,
     is_svg,
 )
-from lms_desktop.documents.preview.document import PREVIEW_LIMITS, open_file
+from lms_desktop.documents.preview.document import PREVIEW_LIMITS, PreviewDocument, open_file
 from lms_desktop.documents.preview.messages import (
     BlockPages,
     BlockPagesRequest,
@@ -135,8 +135,28 @@ async def render_image_file(data: bytes) -> ImageOutput | None:
         if not opened.is_image:
             return None
         scale = min(PIXELS_PER_POINT, MAX_IMAGE_SIDE / max(opened.sizes[0]))
-        width, height = (max(round(side * scale), 1) for side in opened.sizes[0])
-        page = await asyncio.to_thread(document.request, RenderRequest(0, width, height), RenderedPage)
-        return ImageOutput(page.pixels, width, height)
+        return await _render_first_page(document, opened.sizes[0], scale)
     finally:
         document.close()
+
+
+async def render_thumbnail(data: bytes, name: str, max_side: int) -> ImageOutput | None:
+    """Render a photo or the first page of a PDF, at most `max_side` pixels each way.
+
+    Returns None if the file has no pages. Raises like `render_embed`.
+    """
+    document, opened = await open_file(data, name)
+    try:
+        if opened.problem or not opened.sizes:
+            return None
+        return await _render_first_page(document, opened.sizes[0], max_side / max(opened.sizes[0]))
+    finally:
+        document.close()
+
+
+async def _render_first_page(
+    document: PreviewDocument, size: tuple[float, float], scale: float
+) -> ImageOutput:
+    width, height = (max(round(side * scale), 1) for side in size)
+    page = await asyncio.to_thread(document.request, RenderRequest(0, width, height), RenderedPage)
+    return ImageOutput(page.pixels, width, height)

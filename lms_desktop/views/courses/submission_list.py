@@ -377,10 +377,13 @@ class StudentListPage(Page, ViewStateMixin):
         self.table: Table[Any] = Table(
             f"{name}.table", _("Students"), columns, identity=identity, multi_select=bool(actions)
         )
+        self.toolbar = FlowLayout(
+            wrap_layout(hbox(self.filter, self.count)), *actions, self.save, first_at_left=True
+        )
         self.column = vbox(
             self.title,
             self.summary,
-            FlowLayout(wrap_layout(hbox(self.filter, self.count)), *actions, self.save, first_at_left=True),
+            self.toolbar,
             self.table,
             gap=10,
             margins=(24, 20, 24, 20),

@@ -3,6 +3,8 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
+from PySide6.QtGui import QResizeEvent
+
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook.changes import set_submitted
@@ -21,6 +23,7 @@ from lms_desktop.school.machines.machines import list_machine_identities
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from lms_desktop.views.courses.submission_list import SubmissionListPage
 from lms_desktop.views.grade_changes.preview import confirm_edits
+from lms_desktop.views.quizzes.monitor.class_progress import ClassProgress, score_histogram
 from lms_desktop.views.quizzes.monitor.dialogs import (
     AddTimeDialog,
     ExtraTimeDialog,
@@ -31,9 +34,18 @@ from lms_desktop.views.quizzes.monitor.dialogs import (
 )
 from lms_desktop.views.quizzes.monitor.students import MonitorRow, format_duration
 from lms_desktop.views.screen.page import Page, PageContext, Route
-from lms_desktop.views.widgets.common import Banner, add_to_layout, button, hbox, label, wrap_layout
-from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.common import (
+    Banner,
+    add_to_layout,
+    button,
+    hbox,
+    label,
+    reserve_space,
+)
+from lms_desktop.views.widgets.lists import fold_into_menu
 from lms_desktop.views.widgets.tables import Column
+
+MIN_HEIGHT_WITH_CHARTS = 420  # pixels; below this, the list needs all the room
 
 
 class StudentMonitor(SubmissionListPage):
@@ -53,8 +65,6 @@ class StudentMonitor(SubmissionListPage):
         self._extra: dict[int, int] = {}
         self.rows: dict[int, MonitorRow] = {}
         self.summary.hide()  # The page's heading has the counts.
-        for action in (self._remind, *self._staff_actions, self.save):
-            action.setText(action.text().replace("&", ""))  # The proctor's buttons need these mnemonics.
         self.table.row_selected.connect(self._update_actions)
         self._start = button(_("&Start exam ..."), "monitor.start", kind="primary", on_click=self._ask_start)
         self._add = button(_("Add &time ..."), "monitor.add_time", on_click=self._ask_time)
@@ -73,28 +83,23 @@ class StudentMonitor(SubmissionListPage):
         self._offline = Banner()
         self._lost = Banner(action=self._refund)
         self._hint = label("", "small", wrap=True)
-        actions = FlowLayout(
-            self._start,
-            self._add,
-            self._set_extra,
-            self._reopen,
-            self._end,  # In an ordinary quiz these two buttons come and go, so they are last.
-            self._collect,
-            align_left=True,
-        )
-        for action in (
-            self._start,
-            self._add,
-            self._set_extra,
-            self._reopen,
-            self._end,
-            self._collect,
-            self._clear,
-        ):
+        more = button(_("&More"), "monitor.more")
+        fold_into_menu(more, self._remind, *self._staff_actions, self.save)
+        # The row is aligned at its end, so the buttons that come and go are first and move no others.
+        for action in (self._collect, self._end, self._add, self._reopen, self._set_extra, self._start):
+            self.toolbar.addWidget(action)
             action.hide()  # Which of them apply is not known until the quiz has loaded.
-        toolbar = wrap_layout(hbox(actions, self._clear, stretch=0))
-        self.column.insertWidget(0, toolbar)
-        add_to_layout(self.column, (self._offline, self._lost, self._hint))
+        self.toolbar.addWidget(more)
+        self._charts = ClassProgress()
+        self.column.insertWidget(0, self._charts)
+        add_to_layout(
+            self.column, (self._lost, self._offline, hbox(self._hint, reserve_space(self._clear), stretch=0))
+        )
+        self._clear.hide()
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        super().resizeEvent(event)
+        self._charts.setVisible(self.height() >= MIN_HEIGHT_WITH_CHARTS)
 
     def _build_columns(self, context: PageContext) -> list[Column[SubmissionStatusRow]]:
         name, _username, status, submitted, _due, details = super()._build_columns(context)
@@ -168,6 +173,7 @@ class StudentMonitor(SubmissionListPage):
         self._results = results
         self._totals = totals
         self._extra = await load_extra_time(self._page.session, results.quiz.course)
+        self._charts.show_scores(score_histogram(results, totals))
         hints = [_("Actions apply to the selected students, or to everyone listed if nobody is selected.")]
         if results.quiz.settings.exam_mode:
             hints.append(_("Exam mode cannot block other programs, other devices or a modified app."))
@@ -190,6 +196,7 @@ class StudentMonitor(SubmissionListPage):
         has_quorum = (await session.status()).quorum
         rows = [self._row(row, attempts.get(row.student), names) for row in self._results.grading_list.rows]
         self.rows = {row.grading.student: row for row in rows}
+        self._charts.show_students(rows)
         self.apply_filter()
         offline = _(
             "Not enough computers are online. Students who have started can continue; your actions wait."
@@ -268,7 +275,11 @@ class StudentMonitor(SubmissionListPage):
         is_running = settings.exam_mode or any(row.is_open for row in self.rows.values())
         for action, is_offered, students in (
             (self._start, settings.exam_mode and is_instructor, self._targets(self._can_start)),
-            (self._add, settings.minutes or is_timed, self._targets(lambda row: row.is_running)),
+            (
+                self._add,
+                is_timed or (settings.minutes and is_running),
+                self._targets(lambda row: row.is_running),
+            ),
             (self._set_extra, settings.minutes and is_instructor, selected and self._scope()),
             (self._collect, is_running, self._targets(lambda row: row.is_disconnected)),
             (self._end, is_running or can_end, self._targets(self._can_end)),

@@ -17,6 +17,7 @@ from lms_desktop.school.courses.work_kinds import WorkKind
 from lms_desktop.views.coursework.quiz_monitor import StudentMonitor
 from lms_desktop.views.grade_changes.preview import GradeChangesDialog
 from lms_desktop.views.grade_changes.release_dialogs import ReleaseDialog
+from lms_desktop.views.quizzes.monitor.class_progress import score_histogram
 from lms_desktop.views.quizzes.monitor.paper_progress import (
     ScriptQueueButtons,
     describe_unclear,
@@ -28,7 +29,7 @@ from lms_desktop.views.quizzes.monitor.questions import ItemAnalysisTab
 from lms_desktop.views.quizzes.monitor.quiz_answers import BackgroundScoring
 from lms_desktop.views.quizzes.monitor.students import POLL_MS
 from lms_desktop.views.screen.page import Page
-from lms_desktop.views.widgets.bar_chart import BarChart, percent_histogram
+from lms_desktop.views.widgets.bar_chart import BarChart
 from lms_desktop.views.widgets.common import Banner, Card, button, hbox, label, wrap_layout
 
 CHART_HEIGHT = 110  # pixels, which leaves most of the tab to the questions
@@ -134,7 +135,7 @@ class QuizResultTabs:
     def _show_summary(self, results: QuizResults, totals: Mapping[int, int | None]) -> None:
         points = [total for total in totals.values() if total is not None]
         possible = results.grading_list.row.content.points or results.key.points
-        self._scores.set_bars(percent_histogram(100 * total / max(possible, 1) for total in points))
+        self._scores.set_bars(score_histogram(results, totals))
         self._scores.setVisible(bool(points))
         nothing_graded = N_("No attempt is fully graded yet.")
         if results.quiz.kind.has_scripts:

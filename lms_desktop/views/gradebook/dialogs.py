@@ -13,7 +13,6 @@ from msgspec.structs import replace
 from PySide6.QtWidgets import QProgressBar, QWidget
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule
-from lms_desktop.assessment.totals import to_percent
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.exports import remember_export, remember_printout
@@ -33,6 +32,7 @@ from lms_desktop.client.gradebook.false_zeros import list_false_zeros
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.pasting import GradePaste
 from lms_desktop.client.gradebook.reports import load_book_to_sign, merge_reports, save_reports
+from lms_desktop.client.gradebook.results import column_percents, mean_percent, total_percents
 from lms_desktop.client.gradebook.settings import delete_manual_column, save_manual_column
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.records import load_record
@@ -359,16 +359,7 @@ class GradeStatisticsDialog(Dialog):
 
     def _show_column(self, choice: int) -> None:
         book = self._book
-        results = [line.percent for line in book.lines]
-        if choice:
-            marks = (line.cells[choice - 1].latest for line in book.lines)
-            possible = book.items[choice - 1].points
-            results = [
-                to_percent(mark.points, possible)
-                for mark in marks
-                if mark.points is not None and not mark.exempt
-            ]
-        percents = [percent for percent in results if percent is not None]
+        percents = column_percents(book, choice - 1) if choice else total_percents(book)
         grades = Counter(map(book.scheme.scale_label, percents))
         self._histogram.set_bars(percent_histogram(percent / 100 for percent in percents))
         self._scale.set_bars([Bar(step.label, grades[step.label]) for step in reversed(book.scheme.scale)])
@@ -376,7 +367,7 @@ class GradeStatisticsDialog(Dialog):
             self._summary.setText(_("No grades yet."))
             return
         values = {
-            "mean": statistics.mean(percents),
+            "mean": mean_percent(percents) or 0,
             "median": statistics.median(percents),
             "low": min(percents),
             "high": max(percents),

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from operator import attrgetter
 from typing import Any, cast
 
-from PySide6.QtCore import QObject, QSignalBlocker, Qt, QTimer, Signal
+from PySide6.QtCore import QObject, QRect, QSignalBlocker, Qt, QTimer, Signal
 from PySide6.QtGui import QColor, QFont, QGuiApplication, QKeyEvent, QKeySequence, QPainter
 from PySide6.QtWidgets import (
     QAbstractItemDelegate,
@@ -22,6 +22,7 @@ from lms_desktop.client.courses.file_requirements import format_requirements
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.editing import CellEdit, mark_text, parse_edit
 from lms_desktop.client.gradebook.explanation import format_percent, format_result
+from lms_desktop.client.gradebook.results import column_percents, total_percents
 from lms_desktop.client.gradebook.terms import term_name
 from lms_desktop.client.grading.offline.grade_csv import EXEMPT_MARKER, UNREADABLE_MARKER
 from lms_desktop.client.grading.points import format_grade, format_points
@@ -30,11 +31,18 @@ from lms_desktop.client.submissions.status_labels import state_badge
 from lms_desktop.i18n import _
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.submissions.work_status import WorkState
-from lms_desktop.views.gradebook.headers import NameHeader, TitleHeader
+from lms_desktop.views.gradebook.headers import (
+    NAME_WIDTH,
+    SUMMARY_HEIGHT,
+    SUMMARY_ROLE,
+    ColumnSummary,
+    NameHeader,
+    TitleHeader,
+)
 from lms_desktop.views.screen.student_links import STUDENT_ICON
-from lms_desktop.views.widgets.common import named, plain_tooltip
+from lms_desktop.views.widgets.common import label, named, plain_tooltip
 from lms_desktop.views.widgets.composition import LineEdit
-from lms_desktop.views.widgets.direction import displayed
+from lms_desktop.views.widgets.direction import displayed, mirrored
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.tables import TONE_ROLE, Column, Index, RowsModel, is_link_key
 from lms_desktop.views.widgets.theme import theme
@@ -124,6 +132,16 @@ def _sort_key(points: int | None) -> int:
     return -1 if points is None else points
 
 
+def summarize_columns(book: Gradebook) -> dict[int, ColumnSummary]:
+    """Return the summary of each column of the grid that has grades, by position. Needs every line loaded."""
+    columns = [
+        total_percents(book),
+        *(total_percents(book, number) for number in range(len(book.terms))),
+        *(column_percents(book, number) for number in range(len(book.items))),
+    ]
+    return {column: ColumnSummary.of(percents) for column, percents in enumerate(columns) if percents}
+
+
 class GradebookModel(RowsModel[GradebookLine]):
     """The table model of a gradebook, with one row per student.
 
@@ -145,6 +163,7 @@ class GradebookModel(RowsModel[GradebookLine]):
         self._is_order_in_use = False  # The user has entered a grade since sorting.
         self.unsaved: dict[tuple[int, int], CellEdit] = {}
         self._names: dict[int, str] = {}
+        self._summaries: Mapping[int, ColumnSummary] = {}
         self._undo: deque[CellEdit] = deque(maxlen=MAX_UNDO)
 
     def set_columns(self, book: Gradebook) -> None:
@@ -158,6 +177,7 @@ class GradebookModel(RowsModel[GradebookLine]):
         self.set_rows(())
         self.beginResetModel()
         self.book = book
+        self._summaries = {}
         self.columns = (
             Column(
                 _("Total") + ("\n" + _("Whole year") if book.terms else ""),
@@ -180,6 +200,11 @@ class GradebookModel(RowsModel[GradebookLine]):
     def set_rows(self, rows: Sequence[GradebookLine]) -> None:
         self._names = distinct_names(rows)
         super().set_rows(rows)
+
+    def set_summaries(self, summaries: Mapping[int, ColumnSummary]) -> None:
+        """Show the result of `summarize_columns` in the column headers."""
+        self._summaries = summaries
+        self.headerDataChanged.emit(Qt.Orientation.Horizontal, 0, len(self.columns) - 1)
 
     def _name_text(self, line: GradebookLine) -> str:
         name = self._names.get(line.student, line.name)
@@ -254,8 +279,14 @@ class GradebookModel(RowsModel[GradebookLine]):
         return number if 0 <= number < len(self.row_at(index.row()).cells) else None
 
     def headerData(self, section: int, orientation: Qt.Orientation, role: int = _Role.DisplayRole) -> Any:
+        summary = self._summaries.get(section) if orientation == Qt.Orientation.Horizontal else None
+        if role == SUMMARY_ROLE:
+            return summary
+        if role == _Role.AccessibleDescriptionRole and summary:
+            return summary.describe()
         if role == _Role.ToolTipRole:
-            return plain_tooltip(self.headerData(section, orientation) or "")
+            lines = self.headerData(section, orientation), summary and summary.describe()
+            return plain_tooltip("\n".join(filter(None, lines)))
         if orientation == Qt.Orientation.Vertical and role == _Role.DisplayRole and section < self.rowCount():
             return self._name_text(self.row_at(section))
         if orientation == Qt.Orientation.Vertical and role == _Role.DecorationRole:
@@ -402,6 +433,8 @@ class GradeGrid(QTableView, ViewStateMixin):
     def __init__(self) -> None:
         super().__init__()
         named(self, "gradebook.table", _("Gradebook"))
+        self._average_caption = label(_("Class average"), "summary_row")
+        self._average_caption.setParent(self)
         self.rows = GradebookModel(self)
         self._term_id: int | None = None
         self._shows_extras = False
@@ -422,6 +455,14 @@ class GradeGrid(QTableView, ViewStateMixin):
         self.titles.setSortIndicatorClearable(True)
         self.titles.setSortIndicator(-1, Qt.SortOrder.AscendingOrder)
         self.setSortingEnabled(True)
+
+    def updateGeometries(self) -> None:
+        """Put the caption of the averages in the corner above the names."""
+        super().updateGeometries()
+        area = self.contentsRect()
+        top = self.viewport().y() - SUMMARY_HEIGHT - 1
+        self._average_caption.setGeometry(mirrored(QRect(area.left(), top, NAME_WIDTH, SUMMARY_HEIGHT), area))
+        self._average_caption.raise_()
 
     def show_book(self, book: Gradebook) -> None:
         """Show a gradebook's columns and students. Loaded cells stay if the columns are the same."""

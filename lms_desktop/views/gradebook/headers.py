@@ -2,10 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Self
+
 from PySide6.QtCore import QRect, QSize, Qt
 from PySide6.QtGui import QColor, QFont, QFontMetrics, QPainter
 from PySide6.QtWidgets import QHeaderView, QStyleOptionHeader, QWidget
 
+from lms_desktop.client.gradebook.explanation import format_percent
+from lms_desktop.client.gradebook.results import mean_percent
+from lms_desktop.i18n import _
+from lms_desktop.views.widgets.bar_chart import Bar, paint_bars, percent_histogram
 from lms_desktop.views.widgets.common import strong_font
 from lms_desktop.views.widgets.direction import displayed
 from lms_desktop.views.widgets.tables import LINK_WIDTH, PADDING
@@ -18,6 +26,31 @@ MAX_ITEM_WIDTH = 130
 MAX_TITLE_LINES = 4
 TITLE_POINT_SIZE = 9
 TITLE_MARGIN = 4
+SUMMARY_ROLE = Qt.ItemDataRole.UserRole
+HISTOGRAM_SIZE = QSize(60, 16)
+SUMMARY_HEIGHT = 40  # of the histogram and the average below it
+
+
+@dataclass(frozen=True, slots=True)
+class ColumnSummary:
+    """How the class did in one column: the formatted average, and a histogram of the percentages."""
+
+    average: str
+    bars: Sequence[Bar]
+
+    @classmethod
+    def of(cls, percents: Sequence[int]) -> Self:
+        """Summarise percentages, given in hundredths."""
+        return cls(
+            format_percent(mean_percent(percents)), percent_histogram(percent / 100 for percent in percents)
+        )
+
+    def describe(self) -> str:
+        """Return the same figures in words."""
+        count = sum(bar.value for bar in self.bars)
+        text = _("Class average: {average}. Graded: {n}. Students by percentage: {counts}")
+        counts = ", ".join(bar.describe() for bar in self.bars if bar.value)
+        return text.format(average=self.average, n=count, counts=counts)
 
 
 def wrap_title(title: str, metrics: QFontMetrics, width: int) -> list[str]:
@@ -60,7 +93,11 @@ class NameHeader(QHeaderView):
 
 
 class TitleHeader(QHeaderView):
-    """The columns' wrapped titles. The second line of a section's text is a detail, such as "Out of 20"."""
+    """The columns' wrapped titles, above the class's distribution and average, which so stay in view.
+
+    The second line of a section's text is a detail, such as "Out of 20". Its `SUMMARY_ROLE` is a
+    `ColumnSummary` or None.
+    """
 
     def __init__(self, parent: QWidget) -> None:
         super().__init__(Qt.Orientation.Horizontal, parent)
@@ -99,7 +136,7 @@ class TitleHeader(QHeaderView):
 
     def sizeHint(self) -> QSize:
         line_height = QFontMetrics(self._title_font()).lineSpacing()
-        return QSize(ITEM_WIDTH, (self._title_lines + 1) * line_height + 2 * TITLE_MARGIN)
+        return QSize(ITEM_WIDTH, (self._title_lines + 1) * line_height + 2 * TITLE_MARGIN + SUMMARY_HEIGHT)
 
     def initStyleOptionForIndex(self, option: QStyleOptionHeader, section: int) -> None:
         """Leave the text and the sort arrow to `paintSection`. Qt's arrow would cover the title."""
@@ -116,7 +153,7 @@ class TitleHeader(QHeaderView):
             arrow = "↑" if self.sortIndicatorOrder() == Qt.SortOrder.AscendingOrder else "↓"
             detail = f"{detail} {arrow}".strip()
         bottom = Qt.AlignmentFlag.AlignHCenter | Qt.AlignmentFlag.AlignBottom
-        box = rect.adjusted(0, 0, 0, -TITLE_MARGIN)
+        box = rect.adjusted(0, 0, 0, -TITLE_MARGIN - SUMMARY_HEIGHT)
         painter.save()
         painter.setFont(self._detail_font())
         painter.setPen(QColor(theme.palette.muted))
@@ -125,4 +162,17 @@ class TitleHeader(QHeaderView):
         painter.setFont(self._title_font())
         painter.setPen(QColor(theme.palette.text))
         painter.drawText(box, bottom, displayed("\n".join(self.title_lines(section))))
+        self._paint_summary(painter, rect, section)
         painter.restore()
+
+    def _paint_summary(self, painter: QPainter, rect: QRect, section: int) -> None:
+        band = rect.adjusted(0, rect.height() - SUMMARY_HEIGHT - 1, 0, -1)
+        painter.fillRect(band, QColor(theme.palette.hover))
+        summary = self.model().headerData(section, self.orientation(), SUMMARY_ROLE)
+        if summary is None:
+            return
+        histogram = QRect(band.topLeft(), HISTOGRAM_SIZE)
+        histogram.translate((band.width() - histogram.width()) // 2, TITLE_MARGIN)
+        paint_bars(painter, histogram, summary.bars)
+        band.setTop(histogram.bottom() + 2)
+        painter.drawText(band, Qt.AlignmentFlag.AlignCenter, displayed(summary.average))

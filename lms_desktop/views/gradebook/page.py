@@ -37,7 +37,7 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.gradebook import dialogs
 from lms_desktop.views.gradebook.grade_transfers import AcceptGradesDialog
-from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN, GradeGrid
+from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN, GradeGrid, summarize_columns
 from lms_desktop.views.gradebook.headers import ITEM_WIDTH, NAME_WIDTH, ROW_HEIGHT
 from lms_desktop.views.gradebook.scheme_conflict import SchemeConflictBanner
 from lms_desktop.views.gradebook.scheme_dialog import SchemeDialog
@@ -62,6 +62,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import choose_folder, choose_save_path
 from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.notice_area import ContentWithNotices, critical
 from lms_desktop.views.widgets.notifications import ToastAction
 from lms_desktop.views.widgets.status_bar import StatusMessage
 from lms_desktop.views.widgets.view_state import ViewStateMixin, pop_view_state
@@ -152,22 +153,9 @@ class GradebookPage(Page, ViewStateMixin):
             stretch=2,
         )
         grid = vbox(self.table, self._empty)
-        self.set_content(
-            wrap_layout(
-                vbox(
-                    header,
-                    grid,
-                    legend,
-                    self._conflict,
-                    self._false_zeros,
-                    self._undecided,
-                    self._offers,
-                    gap=4,
-                    margins=(0, 4, 0, 2),
-                    stretch=1,
-                )
-            )
-        )
+        content = wrap_layout(vbox(header, grid, legend, gap=4, margins=(0, 4, 0, 2), stretch=1))
+        notices = critical(self._conflict), critical(self._false_zeros), self._undecided, self._offers
+        self.set_content(ContentWithNotices(content, *notices))
 
     def _create_actions(self) -> None:
         start = partial(self.tasks.start, key="action")
@@ -357,7 +345,13 @@ class GradebookPage(Page, ViewStateMixin):
         book = replace(self.table.rows.book, lines=self.table.rows.rows)
         self._false_zeros.set_message(describe_false_zeros(book, book.lines), "warning")
         self._complete.set()
+        self.tasks.start(self._show_averages(book), key="averages")
         self.tasks.start(self._show_outdated(), key="outdated")
+
+    async def _show_averages(self, book: Gradebook) -> None:
+        summaries = await asyncio.to_thread(summarize_columns, book)
+        if self._complete.is_set():  # Otherwise the columns may have changed, and another call follows.
+            self.table.rows.set_summaries(summaries)
 
     async def _show_outdated(self) -> None:
         if not self._complete.is_set():  # The next load calls this again.

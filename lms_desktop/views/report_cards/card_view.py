@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Sequence
+from functools import partial
 from pathlib import Path
 
 from PySide6.QtWidgets import QWidget
@@ -31,6 +32,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.report_cards.cards import CardSubject, ReportCard
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.seen_marker import SeenMarker
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
@@ -114,6 +116,7 @@ class OwnCardPage(Page):
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self._term = route.key
+        self._seen = SeenMarker(self)
         self._subtitle = ElidedLabel("", "muted")
         self._save = button(
             _("&Save as PDF ..."),
@@ -137,7 +140,7 @@ class OwnCardPage(Page):
             self._subtitle.set_full_text(f"{card.text.student} · {card.text.term}")
             clear_layout(self._panels)
             self._panels.addLayout(vbox(*card_panels(card, self.context.zone), gap=10))
-            await mark_card_seen(self.session, self._term)
+            self._seen.mark_when_in_view(partial(mark_card_seen, self.session, self._term))
 
     def _choose(self) -> None:
         name = card_file_name(self._card, self.session.person.username)

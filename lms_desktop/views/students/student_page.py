@@ -6,16 +6,18 @@ from functools import partial
 
 from PySide6.QtWidgets import QLayout, QWidget
 
+from lms_desktop.assessment.grading_scheme import HUNDRED_PERCENT
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import COUNTED_MARKS, AttendanceSummary, mark_label
 from lms_desktop.client.formatting import format_day, format_due, format_time_ago, now_ms
 from lms_desktop.client.gradebook.explanation import format_percent, format_result, format_total
+from lms_desktop.client.gradebook.results import list_results
 from lms_desktop.client.gradebook.terms import term_name
 from lms_desktop.client.messages.threads import ThreadSummary
 from lms_desktop.client.students.attention import ATTENTION_CHANGES
 from lms_desktop.client.students.concerns import MissingWork
 from lms_desktop.client.students.profile import CourseStanding, StudentProfile, load_student_profile
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, format_formal_date
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.courses import CourseRow
@@ -27,6 +29,8 @@ from lms_desktop.views.attendance.routes import lesson_route, lesson_title
 from lms_desktop.views.messages.new_message import NewMessageDialog
 from lms_desktop.views.messages.staff_messages import status_badge
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.submissions.progress_charts import result_bars, results_chart
+from lms_desktop.views.widgets.bar_chart import Bar, BarChart
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
@@ -49,7 +53,9 @@ from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.lists import LazyList, ListCard
 from lms_desktop.views.widgets.theme import course_role
 
-SIDE_WIDTH = 400
+SIDE_WIDTH = 340
+CHART_HEIGHT = 104
+MAX_WEEKS = 14  # about a term
 ICON_SIZE = 30
 
 
@@ -132,6 +138,7 @@ class StudentPage(Page):
             card.body.addWidget(Banner(text, "warning"))
         figures = _build_figures(standing, self.context.zone)
         card.body.addLayout(FlowLayout(*figures, gap=28, align_left=True))
+        card.body.addLayout(_build_charts(standing))
         for problem in _list_problems(standing):
             card.body.addWidget(Banner(problem, "danger"))
         if standing.missing:
@@ -244,6 +251,37 @@ def _build_figures(standing: CourseStanding, zone: str) -> list[QWidget]:
     if attendance is not None and (attendance.marked or attendance.unresolved):
         figures.append(_build_figure(_("Attendance"), format_percent(attendance.percent)))
     return figures
+
+
+def _build_charts(standing: CourseStanding) -> QLayout:
+    """Chart the student's results and weekly attendance in a course, if there are any."""
+    course = standing.book.course
+    results = results_chart(f"student.results.{course.course}")
+    colour = course_role(course.course, course.content.colour)
+    results.set_bars(result_bars(list_results(standing.book, standing.line), colour))
+    title = _("Lessons attended each week")
+    weeks = _weekly_bars(standing.attendance) if standing.attendance else []
+    attendance = BarChart(f"student.weeks.{course.course}", title, weeks, maximum=HUNDRED_PERCENT)
+    row = hbox(gap=24)
+    for caption, chart in ((_("Results"), results), (title, attendance)):
+        if chart.bars:
+            chart.setFixedHeight(CHART_HEIGHT)
+            row.addLayout(vbox(ElidedLabel(caption, "muted"), chart, gap=0), 1)
+    return row
+
+
+def _weekly_bars(attendance: AttendanceSummary) -> list[Bar]:
+    bars = [
+        Bar(
+            format_formal_date(day),
+            round(HUNDRED_PERCENT * counts.rate),
+            "warning" if counts.absent else "success",
+            f"{counts.attended} / {counts.expected}",
+        )
+        for day, counts in attendance.by_week().items()
+        if counts.rate is not None
+    ]
+    return bars[-MAX_WEEKS:]
 
 
 def _build_figure(caption: str, value: str) -> QWidget:

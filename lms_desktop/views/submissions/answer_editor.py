@@ -18,7 +18,7 @@ from lms_desktop.views.widgets.direction import PlainTextEdit
 
 MIN_EDITOR_HEIGHT = 220
 MAX_EDITOR_HEIGHT = 400
-SURROUNDING_HEIGHT = 280  # pixels of the window that the headings and the status bar take
+SURROUNDING_HEIGHT = 400  # pixels of the window for the headings, short instructions and the status bar
 
 
 class AnswerSync(QWidget):

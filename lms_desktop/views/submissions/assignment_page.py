@@ -1,11 +1,12 @@
-"""The student's assignment page: instructions, submission panel, history and grade."""
+"""The student's assignment page: instructions, submission panel, submitted work and grade."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QBoxLayout, QWidget
 
 from lms_desktop.client.courses.versions import get_stored_files
 from lms_desktop.client.errors import InvalidInputError
@@ -49,10 +50,12 @@ from lms_desktop.client.submissions.unread_assignments import mark_assignment_se
 from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.school.years import CourseScope
 from lms_desktop.views.discussions.panel import DiscussionPanel, TopicPreview
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.plan_steps import STEP_SHORTCUTS, PlanSteps
+from lms_desktop.views.screen.seen_marker import SeenMarker
 from lms_desktop.views.submissions.marked_work import MarkedWorkCard
 from lms_desktop.views.submissions.own_script import load_script_card
 from lms_desktop.views.submissions.partners_card import PartnersCard
@@ -84,7 +87,7 @@ from lms_desktop.views.widgets.layouts import FlowLayout, MasonryLayout, ProseLa
 from lms_desktop.views.widgets.lists import ListCard
 from lms_desktop.views.widgets.notice_area import ContentWithNotices, critical
 
-MIN_COLUMN_LINES = 17
+MIN_COLUMN_LINES = 15
 """The narrowest column, in line heights, so that large text gets a single column."""
 MAX_PAGE_WIDTH = 1500
 
@@ -104,6 +107,7 @@ class AssignmentPage(Page):
         super().__init__(context)
         self._assignment = self.assignment_id = route.key
         self._details: AssignmentDetails | None = None
+        self._seen = SeenMarker(self)
         self._title = label("", "display", wrap=True)
         self._subtitle = label("", "muted", wrap=True)
         self._status_pill = pill()
@@ -140,7 +144,8 @@ class AssignmentPage(Page):
             box.setLayout(vbox(gap=12))
         self._rubric = wrap_layout(vbox(gap=16))
         self.submit_panel = SubmitPanel(self, self._assignment)
-        self.submit_panel.selection_shown.connect(self._on_selection_shown)
+        self.submit_panel.input_changed.connect(self._arrange)
+        self.submit_panel.receipt.card_changed.connect(self._update_status_pill)
         self._partners = PartnersCard(self, self._assignment)
         self.quiz_panel = QuizPanel(context, self.submit_panel.receipt)
         self.discussion: DiscussionPanel | None = None
@@ -158,11 +163,15 @@ class AssignmentPage(Page):
             self._late_policy_banner,
         )
         self.marked_work: MarkedWorkCard | None = None
-        self._task = task = vbox(self._instructions, self._rubric, gap=16)
+        self._lay_out(banners)
+
+    def _lay_out(self, banners: Sequence[QWidget]) -> None:
+        self._task = vbox(self._instructions, self._rubric, gap=16)
+        self._task_column = wrap_layout(self._task)
         self._work = work = vbox(
             self._grade,
-            self.quiz_panel,
             self.submit_panel.receipt,
+            self.quiz_panel,
             self._partners,
             self.submit_panel,
             self._versions,
@@ -170,7 +179,9 @@ class AssignmentPage(Page):
             gap=12,
         )
         min_width = MIN_COLUMN_LINES * self.fontMetrics().lineSpacing()
-        columns = MasonryLayout(wrap_layout(task), wrap_layout(work), min_width=min_width, column_gap=24)
+        self._columns = MasonryLayout(
+            self._task_column, wrap_layout(work), min_width=min_width, column_gap=24
+        )
         header = vbox(
             hbox(
                 self._title,
@@ -181,8 +192,10 @@ class AssignmentPage(Page):
             self._subtitle,
             gap=4,
         )
-        self._steps = PlanSteps(context)
-        scroll = ScrollPage(header, columns, self._steps, None, gap=16, width=MAX_PAGE_WIDTH)
+        self._steps = PlanSteps(self.context)
+        self._header = wrap_layout(header)
+        scroll = ScrollPage(self._header, self._columns, self._steps, None, gap=16, width=MAX_PAGE_WIDTH)
+        self._body = scroll.body
         content = ContentWithNotices(scroll, *banners)
         self.set_content(wrap_layout(vbox(content, self.submit_panel.submit_bar, gap=0, stretch=0)))
 
@@ -201,7 +214,7 @@ class AssignmentPage(Page):
         return "assignment.quiz" if self.quiz_panel.isVisible() else ""
 
     async def load(self) -> None:
-        """Load the assignment and mark its grade as read."""
+        """Load the assignment, and mark its grade as read once it is in view."""
         try:
             details = await load_assignment_details(self.session, assignment=self._assignment)
         except InvalidInputError:
@@ -212,15 +225,18 @@ class AssignmentPage(Page):
         await self._show(details)
         if is_first_load:
             self.context.run_in_background(self._mark_seen(details))
-        if details.row.content.kind.has_scripts:
-            self.context.run_in_background(mark_script_seen(self.session, assignment=self._assignment))
-        else:
+        self._seen.mark_when_in_view(partial(self._mark_results_seen, details))
+        if not details.row.content.kind.has_scripts:
             self._claim_button.setVisible(await claims_api.had_disaster_recovery(self.session))
         claims = await claims_api.list_own_claims(self.session, assignment=self._assignment)
         zone = self.context.zone
         self._claims_banner.set_message(
             " ".join(claims_api.format_claim_for_student(claim, zone) for claim in claims), "accent"
         )
+
+    async def _mark_results_seen(self, details: AssignmentDetails) -> None:
+        if details.row.content.kind.has_scripts:
+            await mark_script_seen(self.session, assignment=self._assignment)
         if details.deadline.status.has_unread_grade:
             await mark_grade_seen(self.session, assignment=self._assignment)
 
@@ -253,6 +269,7 @@ class AssignmentPage(Page):
         for card in cards:
             self._rubric.layout().addWidget(card)
         self._rubric.setVisible(bool(cards))
+        self._arrange()
         if details.is_returned_on_paper:
             self.quiz_panel.hide()
         elif details.row.quiz is not None:
@@ -296,9 +313,8 @@ class AssignmentPage(Page):
         self._rewrap_banner.refresh(CourseScope(course=details.row.course))
         has_files = content.files is not None
         self._text.course = details.row.course
-        self._text.set_text(
-            content.text or (_("See the attachments.") if has_files else _("No instructions."))
-        )
+        self._text.set_text(content.text or _("See the attachments."))
+        self._instructions.setVisible(bool(content.text) or has_files)
         self._attachments_button.setVisible(has_files)
         clear_layout(self._grade.layout())
         self._grade.setVisible(details.grade is not None)
@@ -320,6 +336,9 @@ class AssignmentPage(Page):
             self.submit_panel.hide()
             self._versions.hide()
             return
+        self._show_submission(details)
+
+    def _show_submission(self, details: AssignmentDetails) -> None:
         current = details.current_version
         self._collected_banner.set_message(
             format_collected(current.queued_at, self.context.zone, now_ms())
@@ -327,8 +346,9 @@ class AssignmentPage(Page):
             else ""
         )
         clear_layout(self._versions.layout())
-        self._versions.setVisible(bool(details.versions))
-        if details.versions:
+        has_history = details.versions not in ((), (current,))
+        self._versions.setVisible(has_history)
+        if has_history:
             heading = _("Submission history")
             versions = details.versions
             self._versions.layout().addWidget(
@@ -341,18 +361,50 @@ class AssignmentPage(Page):
                 )
             )
         self.submit_panel.show_assignment(details)
-        self._show_marked_work(details.graded_version, details.grade)
-
-    def _show_marked_work(self, version: SubmissionRow | None, grade: ReleasedGrade | None) -> None:
-        if version is not None and grade is not None:
+        if (version := _version_to_show(details)) is not None:
             if self.marked_work is None:  # Created on demand, because a viewer starts a subprocess.
                 self.marked_work = MarkedWorkCard(self)
                 self._task.insertWidget(0, self.marked_work)
-                self._task.removeWidget(self._rubric)  # The viewer would push its scores out of sight.
-                self._work.insertWidget(self._work.indexOf(self._grade) + 1, self._rubric)
-            self.marked_work.show_version(version, grade.annotations)
+            self.marked_work.show_version(version, details.grade.annotations if details.grade else ())
+        self._arrange()
+
+    def _arrange(self) -> None:
+        """Give the room to what the student is reading or writing."""
+        if (details := self._details) is None:
+            return
+        panel = self.submit_panel
+        is_graded = details.grade is not None
+        # Marked work stays in view while it is revised. Other work would be mistaken for the new version.
+        is_writing = panel.is_typing and not is_graded
+        is_replaced = is_writing or (panel.is_reviewing and not is_graded)
+        shows_work = (
+            self.marked_work is not None and _version_to_show(details) is not None and not is_replaced
+        )
         if self.marked_work is not None:
-            self.marked_work.setVisible(version is not None)
+            self.marked_work.setVisible(shows_work)
+        self._columns.set_max_columns(1 if is_writing or details.row.content.kind.has_posts else 2)
+        if is_graded or details.current_version is None:
+            _place_after(panel.receipt, self._grade, self._work)
+        else:  # Above both columns, it is in view at any window size.
+            _place_after(panel.receipt, self._header, self._body)
+        if shows_work and is_graded:
+            _place_after(self._rubric, panel.receipt, self._work)
+        elif shows_work or is_writing:
+            _place_after(self._rubric, panel, self._work)
+        else:
+            _place_after(self._rubric, self._instructions, self._task)
+        has_rubric = self._task.indexOf(self._rubric) >= 0 and self._rubric.layout().count() > 0
+        self._task_column.setVisible(shows_work or has_rubric or not self._instructions.isHidden())
+        self._update_status_pill()
+
+    def _update_status_pill(self) -> None:
+        if (details := self._details) is None or details.current_version is None:
+            self._status_pill.show()
+            return
+        has_receipt = self.submit_panel.receipt.card is not None
+        repeats_receipt = has_receipt and details.deadline.work.state is WorkState.SUBMITTED
+        # The green status of an earlier version would read as if it applied to the new files.
+        self._status_pill.setHidden(repeats_receipt or self.submit_panel.is_reviewing)
 
     def _version_row(self, version: SubmissionRow) -> QWidget:
         name = _("{title}, version {number}").format(title=version.title, number=version.number)
@@ -407,12 +459,6 @@ class AssignmentPage(Page):
             row = self._details.row
             self.context.navigate(Route("ask", row.course, row.content.title, self._assignment))
 
-    def _on_selection_shown(self, shown: bool) -> None:
-        # The green status of an earlier version would read as if it applied to the new files.
-        self._status_pill.setHidden(
-            shown and self._details is not None and self._details.current_version is not None
-        )
-
     async def submit_work(self) -> bool:
         return await self.submit_panel.submit_prepared_work()
 
@@ -445,6 +491,17 @@ class AssignmentPreviewPage(AssignmentPage):
         self._notice.set_message(_("Student view. Submitting is turned off."), "accent")
         for widget in (self.submit_panel, self.quiz_panel, self._ask_button):
             widget.setEnabled(False)
+
+
+def _version_to_show(details: AssignmentDetails) -> SubmissionRow | None:
+    return details.graded_version or details.current_version
+
+
+def _place_after(widget: QWidget, previous: QWidget, column: QBoxLayout) -> None:
+    """Move a widget to the place after `previous` in a column, unless it is already there."""
+    if column.indexOf(widget) != column.indexOf(previous) + 1:
+        widget.parentWidget().layout().removeWidget(widget)
+        column.insertWidget(column.indexOf(previous) + 1, widget)
 
 
 def grade_card(grade: ReleasedGrade, context: PageContext, files: FileActions) -> Card:

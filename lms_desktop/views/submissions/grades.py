@@ -1,4 +1,4 @@
-"""The student's My work page: assignments with their grades and receipts, and course totals."""
+"""The student's My work page: assignments with their grades and receipts, below totals and charts."""
 
 from __future__ import annotations
 
@@ -37,7 +37,9 @@ from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.school.years import CURRENT_COURSES, CourseScope
 from lms_desktop.views.grade_changes.change_history import history_card
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.seen_marker import SeenMarker
 from lms_desktop.views.submissions.assignment_page import grade_card
+from lms_desktop.views.submissions.own_progress import OwnProgress
 from lms_desktop.views.submissions.rubric_card import rubric_card
 from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
 from lms_desktop.views.submissions.version_panel import VersionPanel
@@ -53,7 +55,6 @@ from lms_desktop.views.widgets.common import (
     hbox,
     icon_button,
     label,
-    list_row,
     make_splitter,
     menu_button,
     vbox,
@@ -61,9 +62,10 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import choose_save_path
 from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.notice_area import ContentWithNotices
 from lms_desktop.views.widgets.tables import Column, Table
 
-MAX_TOTALS_HEIGHT = 220
+MAX_PROGRESS_HEIGHT = 180
 COURSE_COLUMN = 1
 MIN_WIDTH_WITH_COURSE_COLUMN = 1000
 MIN_SIDE_PANEL_WIDTH = 360
@@ -79,6 +81,7 @@ class MyWorkPage(Page):
         super().__init__(context)
         self._files = FileActions(self, context, self.tasks)
         self._rewrap_banner = PendingRewrapBanner(context, self.tasks)
+        self._seen = SeenMarker(self)
         self._outbox_banner = Banner("", "warning")
         self._entries: Sequence[api.StudentGradeEntry] = ()
         self._submissions: Sequence[SubmissionEntry] = ()
@@ -117,51 +120,37 @@ class MyWorkPage(Page):
         self.table.row_selected.connect(self._on_select)
         self.table.row_activated.connect(self._open)
         self._detail = vbox(gap=14)
-        self._totals = ScrollPage(padding=0)
-        self._totals.hide()
+        self._progress = OwnProgress(context)
+        self._progress.assignment_chosen.connect(self.table.select)
         side = ScrollPage(padding=0, gap=14)
         side.setMaximumWidth(MAX_SIDE_PANEL_WIDTH)
         side.body.addWidget(wrap_layout(self._detail))  # keeps its widgets first in the tab order
         side.body.addWidget(self._versions)
         side.body.addStretch(1)
         side.setMinimumWidth(MIN_SIDE_PANEL_WIDTH)
-        panes = (
-            wrap_layout(
-                vbox(
-                    self.table,
-                    self._rewrap_banner,
-                    self._outbox_banner,
-                    self._versions.error_banner,
-                    self._totals,
-                    gap=14,
-                    stretch=0,
-                )
-            ),
-            side,
+        splitter = make_splitter(
+            "grades.split", _("Grades and details"), self.table, side, sizes=[690, 360], gap=16
         )
-        splitter = make_splitter("grades.split", _("Grades and details"), *panes, sizes=[690, 360], gap=16)
         self._cards = hbox()
         self._shown_cards: Sequence[OwnCard] = []
         content = wrap_layout(
             vbox(
                 hbox(label(_("My work"), "display"), None, self.year, self.course, export, self._cards),
+                self._progress,
                 splitter,
                 gap=14,
                 margins=(24, 16, 24, 12),
-                stretch=1,
+                stretch=2,
             )
         )
-        self.set_content(content)
+        notices = self._outbox_banner, self._rewrap_banner, self._versions.error_banner
+        self.set_content(ContentWithNotices(content, *notices))
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """In a small window, give the room to the list and its titles."""
         super().resizeEvent(event)
         self.table.setColumnHidden(COURSE_COLUMN, self.width() < MIN_WIDTH_WITH_COURSE_COLUMN)
-        self._fit_totals()
-
-    def _fit_totals(self) -> None:
-        needed = self._totals.body.sizeHint().height()
-        self._totals.setFixedHeight(min(needed, MAX_TOTALS_HEIGHT, self.height() // 3))
+        self._progress.setFixedHeight(min(MAX_PROGRESS_HEIGHT, self.height() // 3))
 
     async def load(self) -> None:
         """Load the student's grades, submissions and totals of the chosen period, and all their cards."""
@@ -231,30 +220,13 @@ class MyWorkPage(Page):
         ]
         if cards != self._shown_cards:
             self._shown_cards = cards
+            self._progress.show_attendance(cards)
             clear_layout(self._cards)
             if entries:
                 self._cards.addWidget(menu_button("grades.cards", _("&Report cards"), entries))
 
     async def _load_totals(self, work: OwnWork) -> None:
-        rows = [
-            list_row(
-                f"grades.total.{number}",
-                own.title,
-                own.terms,
-                trailing=(label(own.total, "strong"),),
-                accessible_name=", ".join(filter(None, (own.title, own.total, own.terms))),
-                on_click=partial(self.context.navigate, Route("course_grades", own.course.course, own.title)),
-            )
-            for number, own in enumerate(await calculate_own_totals(self.session, work))
-        ]
-        clear_layout(self._totals.body)
-        self._totals.setVisible(bool(rows))
-        if rows:
-            heading = hbox(label(_("Course totals"), "section"), margins=(12, 10, 12, 4))
-            card = Card(heading, *rows, gap=0, padding=4)
-            self._totals.body.addWidget(card)
-            card.show()  # so that it is styled before it is measured
-            self._fit_totals()
+        self._progress.show_totals(await calculate_own_totals(self.session, work))
 
     def show_grades(self, entries: tuple[api.StudentGradeEntry, ...]) -> None:
         """Fill the table, keeping the selection or else selecting the first unread grade."""
@@ -282,6 +254,7 @@ class MyWorkPage(Page):
 
     def _on_select(self, item: api.StudentGradeEntry | None) -> None:
         if item is not None:
+            self._progress.show_course(item.course)
             self.tasks.start(self._load_detail(item), key="detail")
 
     def _open(self, item: api.StudentGradeEntry) -> None:
@@ -292,8 +265,8 @@ class MyWorkPage(Page):
         versions = [entry.row for entry in submissions]
         grade = await load_released_grade(self.session, item, versions, self._submission_times)
         self._show_detail(item, grade, submissions)
-        if item.has_unread_grade:
-            await mark_grade_seen(self.session, assignment=item.assignment)
+        mark = partial(mark_grade_seen, self.session, assignment=item.assignment)
+        self._seen.mark_when_in_view(mark if item.has_unread_grade else None)
 
     def _show_detail(
         self,

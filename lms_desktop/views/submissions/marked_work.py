@@ -1,4 +1,4 @@
-"""The card in which a student reads their graded work, with its annotations."""
+"""The card in which a student reads their submitted work, with any released annotations."""
 
 from collections.abc import Sequence
 
@@ -9,20 +9,21 @@ from lms_desktop.errors import UserFacingError
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _
 from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.text.prose import ANSWER_FILE_NAME
 from lms_desktop.views.annotations.annotated_view import AnnotatedView
-from lms_desktop.views.screen.page import Page
+from lms_desktop.views.screen.page import Page, Route
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.file_pages import FileChooser
 from lms_desktop.views.viewer.file_view import FileView
 from lms_desktop.views.viewer.photo_pages import following_photos
-from lms_desktop.views.widgets.common import Card, add_to_layout, label
+from lms_desktop.views.widgets.common import Card, ElidedLabel, add_to_layout, button, hbox, label
 
 VIEWER_HEIGHT = 460  # pixels
 MAX_AUTOMATIC_BYTES = 15_000_000  # A whole class opens its grades at once, often over slow Wi-Fi.
 
 
 class MarkedWorkCard(Card):
-    """Loads in the background, so that the grade never waits for a download."""
+    """Loads in the background, so that the receipt and the grade never wait for a download."""
 
     def __init__(self, page: Page) -> None:
         super().__init__(gap=8)
@@ -44,10 +45,31 @@ class MarkedWorkCard(Card):
                 "marked.file", lambda: self.file.export_name, self.file.data, _("More tools"), exports
             )
         )
-        add_to_layout(self.body, (label(_("Your work"), "section"), self._chooser, self.annotated))
+        self._title = label("", "section")
+        self._file_name = ElidedLabel("", "muted")
+        self._route = Route("")
+        larger = button(
+            _("Full view"), "marked.open", kind="link", on_click=lambda: page.context.navigate(self._route)
+        )
+        self._note = label(
+            _("Only the first photo is loaded. Choose another to see the rest."), "muted", wrap=True
+        )
+        self._note.hide()
+        add_to_layout(
+            self.body,
+            (
+                hbox(self._title, self._file_name, larger, stretch=1),
+                self._chooser,
+                self.annotated,
+                self._note,
+            ),
+        )
 
     def show_version(self, version: SubmissionRow, released: Sequence[Annotation]) -> None:
         """Show a submission with its own annotations from `released`. Files that are already shown stay."""
+        title = _("Your work") if version.is_current else _("Your work, version {number}")
+        self._title.setText(title.format(number=version.number))
+        self._route = Route("version", version.submission, version.title, version)
         self._page.tasks.start(self._load(version, released), key="marked", on_error=self._show_error)
 
     async def _load(self, version: SubmissionRow, released: Sequence[Annotation]) -> None:
@@ -64,18 +86,24 @@ class MarkedWorkCard(Card):
         self._stored = await open_own_submission(session, version=version)
         self._chooser.show_files(self._stored.files)
         first = self._chooser.currentData()
+        if len(self._stored.files) == 1 and first.name != ANSWER_FILE_NAME:  # The chooser names several.
+            self._file_name.set_full_text(first.name)
         photos = (
             following_photos(self._stored.files, first.name)
             if file_type(first.name) is FileType.IMAGE
             else []
         )
-        if sum(file.size for file in (first, *photos)) > MAX_AUTOMATIC_BYTES:
-            self.file.close_file(_("This file is large"), _("Open it from your submission history."))
+        if first.size > MAX_AUTOMATIC_BYTES:
+            self.file.close_file(_("This file is large"), _("Choose Full view to open it."))
+        elif sum(file.size for file in (first, *photos)) > MAX_AUTOMATIC_BYTES:
+            await self.file.show_file(first.name, await self._stored.read(first), first)
+            self._note.show()
         else:
             await self._show(first)
         self._shown_submission = version.submission
 
     async def _show(self, file: FileEntry) -> None:
+        self._note.hide()
         if self._stored is not None:
             await self.file.show_stored(self._stored, file)
 
@@ -83,6 +111,8 @@ class MarkedWorkCard(Card):
         """Drop the files, so that they cannot be opened under the marks of another version."""
         self._shown_submission = 0
         self._stored = None
+        self._note.hide()
+        self._file_name.set_full_text("")
         self._chooser.show_files(())
         self._page.tasks.cancel_key("open")
 

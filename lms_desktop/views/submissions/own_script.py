@@ -1,5 +1,7 @@
 """A student's graded script (their scanned test): its card on the assignment page, and its own page."""
 
+from functools import partial
+
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.annotations import UNITS_PER_POINT
@@ -19,6 +21,7 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.views.annotations.script_view import ScriptView
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.seen_marker import SeenMarker
 from lms_desktop.views.widgets.common import Banner, Card, button, hbox, label, vbox, wrap_layout
 
 
@@ -66,6 +69,7 @@ class OwnScriptPage(Page):
         super().__init__(context)
         self._assignment = self.assignment_id = route.key
         self._item: int | None = route.item
+        self._seen = SeenMarker(self)
         self._missing = Banner()
         self.script = ScriptView(self, "script")
         self.set_content(wrap_layout(vbox(self._missing, self.script, margins=(20, 12, 20, 16), stretch=1)))
@@ -87,7 +91,7 @@ class OwnScriptPage(Page):
         await self.script.show_script(record, row.content.title)
         if not self.is_loaded:
             self.tasks.start(self._go_to_answer(record.content), key="answer")
-        self.context.run_in_background(mark_script_seen(session, assignment=self._assignment))
+        self._seen.mark_when_in_view(partial(mark_script_seen, session, assignment=self._assignment))
 
     async def _go_to_answer(self, script: Script) -> None:
         """Scroll to the requested answer and highlight it. Call it after `load`, once the viewer is sized."""

@@ -16,6 +16,7 @@ from lms_desktop.client.records import load_records
 from lms_desktop.client.submissions.due_dates import StudentDeadline, explain_no_work
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.quizzes.quiz_records import QuizReview
 from lms_desktop.school.quizzes.quizzes import (
     AttemptRow,
@@ -71,6 +72,11 @@ class _Attempts:
         return self.is_open or is_reopened(self.rows)
 
     @property
+    def is_finished(self) -> bool:
+        """Whether every allowed attempt has been submitted."""
+        return self.used == self.allowed and not self.can_continue
+
+    @property
     def settings(self) -> QuizSettings:
         """The quiz settings that apply to the attempt that the student would continue or start."""
         if self.is_queued or not self.can_continue:
@@ -104,6 +110,9 @@ class QuizPanel(Card):
         self._receipt = receipt
         self._route = Route("")
         self._heading = label("", "section")
+        self._score_note = label(
+            _("Your score will appear here when your instructor releases it."), "large", wrap=True
+        )
         self._facts = vbox()
         self._attempts = vbox(gap=0)
         self._notice = Banner()
@@ -119,6 +128,7 @@ class QuizPanel(Card):
         )
         super().__init__(
             self._heading,
+            self._score_note,
             self._facts,
             self._notice,
             hbox(self._practise, self._start, self._review, None),
@@ -155,6 +165,11 @@ class QuizPanel(Card):
         conditions = _conditions(settings, attempts.used, attempts.allowed, extra)
         if not quiz.kind.has_attempts:
             conditions = [("file", explain_no_work(quiz.kind))]
+        elif attempts.is_finished and not settings.practice:
+            conditions = []
+        is_scored = not settings.practice and details.row.content.grading is not GradingType.UNGRADED
+        is_submitted = details.current_version is not None and not attempts.can_continue
+        self._score_note.setVisible(is_scored and is_submitted and details.grade is None)
         clear_layout(self._facts)
         for icon_name, text in conditions:
             self._facts.addLayout(hbox(IconLabel(icon_name, "muted", 18), label(text, wrap=True), stretch=1))
@@ -183,8 +198,9 @@ class QuizPanel(Card):
         clear_layout(self._attempts)
         versions = {version.submission: version for version in details.versions}
         submitted = {row.number: versions[row.submission] for row in rows if row.submission in versions}
-        for number, version in submitted.items():
-            self._attempts.addWidget(self._attempt_row(number, version))
+        if list(submitted.values()) != [details.current_version]:  # The receipt says all about a single one.
+            for number, version in submitted.items():
+                self._attempts.addWidget(self._attempt_row(number, version))
         self._receipt.show_version(details.current_version)
 
     def _show_practice(self, quiz: QuizRow, details: AssignmentDetails, *, has_attempt: bool) -> None:
@@ -204,7 +220,7 @@ class QuizPanel(Card):
             _("Attempt {number}").format(number=number),
             format_datetime(version.timestamp, self._context.zone, now_ms()),
             leading=IconLabel("receipt", "accent", 22),
-            trailing=(pill(_("Collected") if version.is_collected else _("Submitted"), "success"),),
+            trailing=(pill(_("Collected")),) if version.is_collected else (),
             on_click=partial(self._receipt.show_version, version),
         )
 

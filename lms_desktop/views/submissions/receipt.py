@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from PySide6.QtCore import Qt, QTimer
+from PySide6.QtCore import Qt, QTimer, Signal
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtWidgets import QGridLayout, QLabel, QWidget
 
@@ -21,7 +21,6 @@ from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
-    add_to_layout,
     button,
     clear_layout,
     hbox,
@@ -33,15 +32,18 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.focus import read_aloud
 from lms_desktop.views.widgets.icons import IconLabel
-from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.layouts import FlowLayout, MasonryLayout
 from lms_desktop.views.widgets.notifications import describe_error
 from lms_desktop.views.widgets.tasks import TaskScope
 
 MAX_DIGESTS_SHOWN = 10
+MIN_HALF_WIDTH = 320  # pixels; in a narrower card, the sync status gets a line of its own
 
 
 class ReceiptBox(QWidget):
     """Shows a submission's receipt, or why it is unavailable. Polls until the submission is durable."""
+
+    card_changed = Signal()
 
     def __init__(self, context: PageContext, tasks: TaskScope) -> None:
         super().__init__()
@@ -52,44 +54,17 @@ class ReceiptBox(QWidget):
         self.card: ReceiptCard | None = None
         self.error_banner = Banner("", "warning")
         self._card_layout = vbox()
-        self._is_graded = False
-        self._is_opened = False
-        self._summary = label("", "muted", wrap=True)
-        show = button(_("Show receipt"), "receipt.show", kind="link", on_click=self._open)
-        self._line = wrap_layout(hbox(self._summary, show, stretch=0))
-        self._line.hide()
-        self.setLayout(vbox(self._line, self._card_layout, self.error_banner))
+        self.setLayout(vbox(self._card_layout, self.error_banner))
         self._poll_timer = QTimer(self, singleShot=True, interval=context.intervals.receipt_poll_ms)
         self._poll_timer.timeout.connect(self._refresh)
 
-    def show_version(self, version: SubmissionRow | None, *, is_graded: bool = False) -> None:
-        """Show the receipt for `version`, or clear the box if it is None. Once graded, it is one line."""
+    def show_version(self, version: SubmissionRow | None) -> None:
+        """Show the receipt for `version`, or clear the box if it is None."""
         if version is None or self._version is None or version.submission != self._version.submission:
             self._show(None)
             self.error_banner.set_message("")
         self._version = version
-        self._is_graded = is_graded
-        self._update_line()
         self._refresh()
-
-    def _open(self) -> None:
-        self._is_opened = True
-        if self.card is not None:
-            self.card.show()  # first, so that it gets the focus from the line's button
-        self._update_line()
-
-    def _update_line(self) -> None:
-        if self.card is None:
-            self._line.hide()
-            return
-        receipt = self.card.receipt
-        has_notice = bool(self.card.archive_year) or not receipt.stored_on
-        is_brief = self._is_graded and not self._is_opened and not has_notice
-        state = _("Collected") if receipt.version.is_collected else _("Submitted")
-        time = format_datetime(receipt.version.timestamp, self._context.zone, now_ms())
-        self._summary.setText("  ·  ".join((state, time, receipt.short_code)))
-        self.card.setHidden(is_brief)
-        self._line.setVisible(is_brief)
 
     def read_when_loaded(self) -> None:
         """Have a screen reader go to the next receipt that is shown."""
@@ -128,14 +103,14 @@ class ReceiptBox(QWidget):
             same = before is not None and before.receipt.short_code == card.receipt.short_code
             card.set_expanded(same and before.is_expanded)
             self._card_layout.addWidget(card)
-        self._update_line()
+        self.card_changed.emit()
         if card is not None and (self._reads_next_card or is_being_read):
             self._reads_next_card = False
             read_aloud(self)
 
 
 class ReceiptCard(Card):
-    """Shows the submission time, receipt code and sync status, with expandable details.
+    """One line with the time, the receipt code and the sync status. The rest is under Details.
 
     Attributes:
         archive_year: The name of the year whose archive the files have moved to, or "".
@@ -144,13 +119,11 @@ class ReceiptCard(Card):
     def __init__(
         self, context: PageContext, tasks: TaskScope, receipt: api.ReceiptDetails, archive_year: str
     ) -> None:
-        super().__init__(gap=12)
+        super().__init__(gap=4, padding=12)
         self._context = context
         self.receipt = receipt
         self.archive_year = archive_year
         version = receipt.version
-        actions = FileActions(self, context, tasks)
-        name = f"receipt-{receipt.short_code}.pdf"
         is_durable = receipt.state == ItemState.DURABLE
         is_syncing = receipt.can_become_durable and not is_durable and not archive_year
         icon_name, tone = ("clock", "accent") if is_syncing else ("shield", "success")
@@ -175,77 +148,58 @@ class ReceiptCard(Card):
             )
         else:
             state = stored_text(len(receipt.stored_on))
-        code = label(receipt.short_code, "title", selectable=True)
+        code = label(receipt.short_code, "section", selectable=True)
         code.setAccessibleName(_("Receipt code {short_code}").format(short_code=receipt.short_code))
-        copy = icon_button(
-            "copy",
-            "receipt.copy",
-            _("Copy receipt code"),
-            lambda: self._copy(receipt.short_code, _("Receipt code copied")),
+        self._details_box = wrap_layout(
+            vbox(self._build_details(), self._build_actions(tasks), margins=(0, 8, 0, 0))
         )
-        names = summarize_names([file.name for file in receipt.details.files])
-        file = _("{file_name}, version {version}, {size}").format(
-            file_name=names, version=version.number, size=format_size(version.size)
-        )
-        collection = api.describe_collection(context.session, receipt)
-        self._details_box = wrap_layout(self._build_details())
         self._details_box.hide()
-        self._details_button = button(
-            _("Details"),
-            "receipt.details",
-            kind="link",
-            on_click=self._toggle,
+        self._details_button = button(_("Details"), "receipt.details", kind="link", on_click=self._toggle)
+        heading = label(_("Collected") if version.is_collected else _("Submitted"), "title")
+        line = FlowLayout(
+            wrap_layout(hbox(IconLabel("check-circle", "success", 24), heading)),
+            label(format_datetime(version.timestamp, context.zone, now_ms())),
+            wrap_layout(hbox(label(_("RECEIPT"), "eyebrow"), code, gap=6)),
+            align_left=True,
+            gap=12,
         )
-        add_to_layout(
-            self.body,
-            (
-                hbox(
-                    IconLabel("check-circle", "success", 32),
-                    vbox(
-                        label(_("Collected") if version.is_collected else _("Submitted"), "display"),
-                        label(format_datetime(version.timestamp, context.zone, now_ms()), "section"),
-                        *([label(collection, wrap=True)] if collection else []),
-                        label(file, "muted", wrap=True),
-                        gap=2,
-                    ),
-                    gap=12,
-                    stretch=1,
-                ),
-                # The width of the code depends on its letters, so the button may need a line of its own.
-                FlowLayout(
-                    wrap_layout(hbox(vbox(label(_("RECEIPT"), "eyebrow"), code, gap=0), copy)),
-                    button(_("Sign out"), "receipt.sign_out", on_click=context.sign_out),
-                    first_at_left=True,
-                ),
-                hbox(
-                    IconLabel(icon_name, tone, 18),
-                    label(state, wrap=True),
-                    stretch=1,
-                ),
-                FlowLayout(
-                    button(
-                        _("Save as &PDF ..."),
-                        "receipt.save",
-                        icon_name="download",
-                        on_click=lambda: actions.save(name, self._render_pdf),
-                    ),
-                    icon_button(
-                        "open",
-                        "receipt.outside",
-                        _("Open receipt in another program"),
-                        lambda: actions.open(name, self._render_pdf),
-                    ),
-                    icon_button(
-                        "print",
-                        "receipt.print",
-                        _("Print receipt"),
-                        lambda: actions.print(name, self._render_pdf),
-                    ),
-                    self._details_button,
-                    align_left=True,
-                ),
-                self._details_box,
+        line.setContentsMargins(0, 0, 0, 0)
+        status = label(state, "muted" if is_durable and receipt.stored_on else "", wrap=True)
+        sync = hbox(4, IconLabel(icon_name, tone, 16), status, self._details_button, stretch=2)
+        self.body.addLayout(
+            MasonryLayout(wrap_layout(line), wrap_layout(sync), min_width=MIN_HALF_WIDTH, gap=4)
+        )
+        if collection := api.describe_collection(context.session, receipt):
+            self.body.addWidget(label(collection, wrap=True))
+        self.body.addWidget(self._details_box)
+
+    def _build_actions(self, tasks: TaskScope) -> FlowLayout:
+        actions = FileActions(self, self._context, tasks)
+        code = self.receipt.short_code
+        name = f"receipt-{code}.pdf"
+        return FlowLayout(
+            button(
+                _("Save as &PDF ..."),
+                "receipt.save",
+                icon_name="download",
+                on_click=lambda: actions.save(name, self._render_pdf),
             ),
+            icon_button(
+                "open",
+                "receipt.outside",
+                _("Open receipt in another program"),
+                lambda: actions.open(name, self._render_pdf),
+            ),
+            icon_button(
+                "print", "receipt.print", _("Print receipt"), lambda: actions.print(name, self._render_pdf)
+            ),
+            icon_button(
+                "copy",
+                "receipt.copy",
+                _("Copy receipt code"),
+                lambda: self._copy(code, _("Receipt code copied")),
+            ),
+            align_left=True,
         )
 
     @property
@@ -265,6 +219,11 @@ class ReceiptCard(Card):
         receipt = self.receipt
         files = self.receipt.details.files
         stored_on = _("Year archive") if self.archive_year else ", ".join(receipt.stored_on)
+        work = _("{file_name}, version {version}, {size}").format(
+            file_name=summarize_names([file.name for file in files]),
+            version=receipt.version.number,
+            size=format_size(receipt.version.size),
+        )
         grid = QGridLayout()
         grid.setContentsMargins(0, 0, 0, 0)
         grid.setHorizontalSpacing(14)
@@ -272,6 +231,7 @@ class ReceiptCard(Card):
         grid.setColumnStretch(1, 1)
         for line, (caption, text, role) in enumerate(
             (
+                (_("Files"), work, ""),
                 (_("Date received"), format_exact_time(receipt.version.timestamp, self._context.zone), ""),
                 (_("Stored on"), stored_on, ""),
                 (_("Signed by"), receipt.signed_by, ""),

@@ -2,26 +2,23 @@
 
 from dataclasses import replace
 
-from PySide6.QtCore import Qt, Signal
+from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses.file_requirements import matches_requirements
 from lms_desktop.client.files import pdf_conversion
 from lms_desktop.client.files.generated_files import classify_paths
 from lms_desktop.client.files.preflight import CheckedFile
-from lms_desktop.client.formatting import format_size
 from lms_desktop.client.submissions import submit as api
 from lms_desktop.client.submissions.selection_messages import validation_messages
 from lms_desktop.client.submissions.typed_answers import SAMPLE_PDF_NAME
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.submissions.file_thumbnails import FileThumbnails, has_thumbnail
 from lms_desktop.views.submissions.selection_dialogs import PreviewDialog
 from lms_desktop.views.widgets.common import button, clear_layout, hbox, label, relabel, vbox, wrap_layout
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.layouts import FlowLayout
-from lms_desktop.views.widgets.tables import Column, Table
-
-MAX_FILES_SHOWN = 5
 
 
 class SelectionReview(QWidget):
@@ -51,26 +48,9 @@ class SelectionReview(QWidget):
         )
 
     def _build_file_list(self) -> QWidget:
-        self.files: Table[CheckedFile] = Table(
-            "submission.files",
-            _("Files to submit"),
-            [
-                Column(
-                    _("File"), lambda entry: entry.file.name, strong=True, tip=lambda entry: entry.file.name
-                ),
-                Column(
-                    _("Size"),
-                    lambda entry: format_size(entry.file.size),
-                    80,
-                    right=True,
-                    key=lambda entry: entry.file.size,
-                ),
-            ],
-            identity=lambda entry: entry.file.name,
-        )
-        self.files.setTextElideMode(Qt.TextElideMode.ElideLeft)
-        self.files.row_selected.connect(lambda _file: self._update_buttons())
-        self.files.row_activated.connect(lambda _file: self._preview_file())
+        self.files = FileThumbnails()
+        self.files.selection_changed.connect(self._update_buttons)
+        self.files.activated.connect(lambda _index: self._preview_file())
         self._remove_button = button(
             _("R&emove"), "submission.remove", icon_name="close", on_click=self._remove_selected
         )
@@ -102,13 +82,12 @@ class SelectionReview(QWidget):
                 hbox(IconLabel(symbol, tone, 18), label(text, wrap=True), gap=10, stretch=1)
             )
         generated = classify_paths(entry.file.name for entry in prepared.files)
-        self.files.set_rows(
+        self.files.show_files(
             sorted(prepared.files, key=lambda entry: (entry.is_carried_over, entry.file.name in generated))
         )
         self.excluded_button.setVisible(bool(prepared.excluded))
         self._remove_previous_button.setVisible(any(entry.is_carried_over for entry in prepared.files))
-        self.files.fit_to_rows(MAX_FILES_SHOWN)
-        self.files.setVisible(several)
+        self.files.setVisible(several or has_thumbnail(prepared.files[0]))
         self._remove_button.setVisible(several)
         can_combine = 0 < len(prepared.files) <= pdf_conversion.MAX_PARTS and (
             several or not prepared.files[0].pages
@@ -132,7 +111,7 @@ class SelectionReview(QWidget):
     def _selected(self) -> CheckedFile | None:
         """Return the highlighted file, or the only file."""
         files = self._prepared.files
-        return files[0] if len(files) == 1 else self.files.selected_row()
+        return files[0] if len(files) == 1 else self.files.selected_file()
 
     def _update_buttons(self) -> None:
         for widget in (self._remove_button, self._preview_button):

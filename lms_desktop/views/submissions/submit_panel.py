@@ -50,7 +50,8 @@ class SubmitPanel(Card):
     The owning page must add the `receipt` widget to its layout, and put `submit_bar` outside its scroll area.
     """
 
-    selection_shown = Signal(bool)
+    input_changed = Signal()
+    """Emitted when `is_typing` or `is_reviewing` may have changed."""
 
     def __init__(self, page: Page, assignment: int) -> None:
         super().__init__(gap=12)
@@ -63,7 +64,7 @@ class SubmitPanel(Card):
         self._pending_item: OutboxItem | None = None
         self._wait_task: asyncio.Task[None] | None = None
         self._send_task: asyncio.Task[bool | None] | None = None
-        self._is_typing = False
+        self._prefers_typing = False
         self._saving = self._status_refreshed = self._closed = self._has_chosen_upload = False
         self._failed = False  # The upload resumes at the next sign-in with the same files.
         self.selection = FileSelection(self, self.context, self.tasks, assignment)
@@ -165,7 +166,17 @@ class SubmitPanel(Card):
             self._editor.banner.set_message("")
         self.selection.is_locked = self.progress in widgets
         self.workspace.set_leading(self._actions in widgets)
-        self.selection_shown.emit(self.submit_bar in widgets)
+        self.input_changed.emit()
+
+    @property
+    def is_typing(self) -> bool:
+        """Whether the answer editor is shown."""
+        return not self._editor.isHidden()
+
+    @property
+    def is_reviewing(self) -> bool:
+        """Whether chosen files are shown, and wait to be submitted."""
+        return not self.submit_bar.isHidden()
 
     def show_assignment(self, details: AssignmentDetails) -> None:
         """Show the submission status, without disturbing a selection or upload in progress."""
@@ -200,7 +211,7 @@ class SubmitPanel(Card):
         if autosave.answer.text and self._details is not None:
             self.selection.show_assignment(self._details)
             if self.selection.picker.isVisibleTo(self) and not self._has_chosen_upload:
-                self._is_typing = True
+                self._prefers_typing = True
                 self._show_input(self._details)
             elif self.selection.has_outdated_text and not self.selection.is_locked:
                 self._show_review()
@@ -208,9 +219,7 @@ class SubmitPanel(Card):
     def _show_status(self) -> None:
         if (details := self._details) is None or self._saving or self._pending_item is not None:
             return
-        self.receipt.show_version(
-            details.current_version, is_graded=details.current_version == details.graded_version
-        )
+        self.receipt.show_version(details.current_version)
         self.receipt.setVisible(details.current_version is not None)
         is_open = details.deadline.accepts_submissions
         if not self._editor.isHidden():
@@ -249,7 +258,7 @@ class SubmitPanel(Card):
 
     def _show_input(self, details: AssignmentDetails) -> QWidget:
         """Show the file picker or the answer editor, and return the widget to start in."""
-        if details.row.content.kind.takes_files and not self._is_typing:
+        if details.row.content.kind.takes_files and not self._prefers_typing:
             self._show_only(self.selection)
             return self.selection.picker.drop_zone.choose
         self._show_only(self._editor)
@@ -259,7 +268,7 @@ class SubmitPanel(Card):
 
     def _choose_input(self, *, is_typing: bool) -> None:
         assert self._details is not None
-        self._is_typing = is_typing
+        self._prefers_typing = is_typing
         self.selection.show_assignment(self._details)
         self._show_input(self._details).setFocus()
         if is_typing:  # once the editor has been laid out
@@ -332,7 +341,7 @@ class SubmitPanel(Card):
         prepared = self.selection.prepared
         current = details.current_version if details else None
         self._has_chosen_upload = False
-        self._is_typing = False
+        self._prefers_typing = False
         self._title.setText(_("Resubmit assignment") if current else _("Your submission"))
         notice = details.deadline.resubmit_text(current.number) if details and current else ""
         self._resubmit_label.setText(notice)

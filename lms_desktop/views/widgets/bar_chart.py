@@ -1,28 +1,45 @@
-"""A bar chart of counts. It is drawn with QPainter because Qt Charts is licensed under the GPL."""
+"""A bar chart. It is drawn with QPainter because Qt Charts is licensed under the GPL."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from PySide6.QtCore import QLineF, QRectF, Qt
-from PySide6.QtGui import QColor, QPainter, QPaintEvent
-from PySide6.QtWidgets import QWidget
+from PySide6.QtCore import QEvent, QRect, QSize, Qt, Signal
+from PySide6.QtGui import QColor, QHelpEvent, QMouseEvent, QPainter, QPaintEvent
+from PySide6.QtWidgets import QLabel, QSizePolicy, QToolTip
 
-from lms_desktop.views.widgets.common import named, plain_tooltip
-from lms_desktop.views.widgets.direction import displayed
+from lms_desktop.i18n import _
+from lms_desktop.views.widgets.common import plain_tooltip
+from lms_desktop.views.widgets.direction import displayed, mirrored
 from lms_desktop.views.widgets.theme import theme
 
-MAX_BAR_WIDTH = 64
+MAX_BAR_WIDTH = 48
 MIN_HEIGHT = 170
+MIN_LABEL_WIDTH = 36  # pixels below which an elided label would say nothing
+BAR_RADIUS = 3
 
 
 class Bar(NamedTuple):
-    """One bar. `tone` names a palette colour, such as accent, success or field."""
+    """One bar.
+
+    Attributes:
+        tone: A palette colour, such as accent, success or field.
+        text: Shown instead of the value, such as "85%".
+    """
 
     label: str
     value: int
     tone: str = "accent"
+    text: str = ""
+
+    @property
+    def value_text(self) -> str:
+        return self.text or str(self.value)
+
+    def describe(self) -> str:
+        """Return the bar in words."""
+        return _("{label}: {value}").format(label=self.label, value=self.value_text)
 
 
 def percent_histogram(percents: Iterable[float]) -> list[Bar]:
@@ -34,44 +51,102 @@ def percent_histogram(percents: Iterable[float]) -> list[Bar]:
     return [Bar(text, count) for text, count in zip(labels, counts, strict=True)]
 
 
-class BarChart(QWidget):
-    """Vertical bars with values above and labels below. Screen readers get the same data as text."""
+def paint_bars(painter: QPainter, area: QRect, bars: Sequence[Bar], maximum: int = 0) -> list[QRect]:
+    """Paint bars on a baseline in the reading direction, and return each bar's rectangle.
 
-    def __init__(self, object_name: str, accessible_name: str, bars: Sequence[Bar] = ()) -> None:
+    Args:
+        maximum: The value that fills the area's height, unless a bar has a larger one. If it is set,
+            each bar stands on a track of that height, which shows what is missing.
+    """
+    pitch = area.width() / len(bars)
+    width = max(1, round(min(0.75 * pitch, MAX_BAR_WIDTH)))
+    scale = area.height() / max(1, maximum, *(bar.value for bar in bars))
+    radius = min(BAR_RADIUS, width / 4)
+    boxes = []
+    painter.save()
+    painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+    painter.setPen(Qt.PenStyle.NoPen)
+    for number, bar in enumerate(bars):
+        height = max(round(bar.value * scale), 2) if bar.value > 0 else 0
+        left = area.left() + round(number * pitch + (pitch - width) / 2)
+        box = mirrored(QRect(left, area.bottom() + 1 - height, width, height), area)
+        if maximum:
+            track = QRect(box)
+            track.setTop(area.bottom() + 1 - round(maximum * scale))
+            painter.setBrush(QColor(theme.palette.hover))
+            painter.drawRoundedRect(track, radius, radius)
+        painter.setBrush(QColor(theme.colour(bar.tone)))
+        painter.drawRoundedRect(box, radius, radius)
+        boxes.append(box)
+    painter.fillRect(area.left(), area.bottom() + 1, area.width(), 1, QColor(theme.palette.field))
+    painter.restore()
+    return boxes
+
+
+class BarChart(QLabel):
+    """Vertical bars with values above and labels below. Emits `clicked` with a bar's position.
+
+    Text that does not fit is in the bar's tooltip. The chart is a label whose accessible name has all the
+    data, so a screen reader reaches and reads it like any other text.
+
+    Args:
+        maximum: See `paint_bars`.
+    """
+
+    clicked = Signal(int)
+
+    def __init__(self, object_name: str, title: str, bars: Sequence[Bar] = (), *, maximum: int = 0) -> None:
         super().__init__()
-        named(self, object_name, accessible_name)
+        self.setObjectName(object_name)
         self.setMinimumHeight(MIN_HEIGHT)
+        self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Preferred)
+        self._title = title
+        self._maximum = maximum
         self.set_bars(bars)
 
     def set_bars(self, bars: Sequence[Bar]) -> None:
-        """Replace the data. Long labels are elided, and shown in full in the tooltip."""
+        """Replace the data."""
         self.bars = tuple(bars)
-        description = "\n".join(f"{bar.label}: {bar.value}" for bar in bars)
-        self.setAccessibleDescription(description)
-        self.setToolTip(plain_tooltip(description))
+        self.setAccessibleName(". ".join([self._title, *(bar.describe() for bar in bars)]))
         self.update()
 
+    def _bar_at(self, x: int) -> int:
+        offset = self.width() - 1 - x if self.isRightToLeft() else x
+        return min(max(offset * len(self.bars) // self.width(), 0), len(self.bars) - 1)
+
+    def event(self, event: QEvent) -> bool:
+        if event.type() == QEvent.Type.ToolTip and isinstance(event, QHelpEvent) and self.bars:
+            text = self.bars[self._bar_at(event.x())].describe()
+            QToolTip.showText(event.globalPos(), plain_tooltip(text), self)
+            return True
+        return super().event(event)
+
+    def mousePressEvent(self, event: QMouseEvent) -> None:
+        if self.bars and event.button() == Qt.MouseButton.LeftButton:
+            self.clicked.emit(self._bar_at(event.position().toPoint().x()))
+
     def paintEvent(self, event: QPaintEvent) -> None:
+        super().paintEvent(event)  # the focus indicator
         if not self.bars:
             return
-        palette = theme.palette
-        metrics = self.fontMetrics()
-        centre = Qt.AlignmentFlag.AlignCenter
-        text_height = metrics.height() + 8
-        pitch = self.width() / len(self.bars)
-        baseline = self.height() - text_height
-        width = min(0.75 * pitch, MAX_BAR_WIDTH)
-        scale = (baseline - text_height) / max(1, *(bar.value for bar in self.bars))
         with QPainter(self) as painter:
-            for number, bar in enumerate(self.bars):
-                left = number * pitch
-                top = baseline - bar.value * scale
-                box = QRectF(left + (pitch - width) / 2, top, width, baseline - top)
-                painter.fillRect(box, QColor(getattr(palette, bar.tone)))
-                painter.setPen(QColor(palette.text if bar.value else palette.muted))
-                painter.drawText(QRectF(left, top - text_height, pitch, text_height), centre, str(bar.value))
-                painter.setPen(QColor(palette.muted))
-                text = metrics.elidedText(bar.label, Qt.TextElideMode.ElideRight, int(pitch) - 2)
-                painter.drawText(QRectF(left, baseline, pitch, text_height), centre, displayed(text))
-            painter.setPen(QColor(palette.field))
-            painter.drawLine(QLineF(0, baseline, self.width(), baseline))
+            font = painter.font()
+            font.setPointSizeF(0.86 * font.pointSizeF())
+            painter.setFont(font)
+            metrics = painter.fontMetrics()
+            slot = QSize(self.width() // len(self.bars), metrics.height() + 4)
+            has_values = all(metrics.horizontalAdvance(bar.value_text) <= slot.width() for bar in self.bars)
+            has_labels = slot.width() >= MIN_LABEL_WIDTH
+            area = self.rect().adjusted(0, slot.height(), 0, -slot.height() if has_labels else -1)
+            centre = Qt.AlignmentFlag.AlignCenter
+            for bar, box in zip(self.bars, paint_bars(painter, area, self.bars, self._maximum), strict=True):
+                left = box.center().x() + 1 - slot.width() // 2
+                if has_values:
+                    painter.setPen(QColor(theme.palette.text if bar.value else theme.palette.muted))
+                    above = QRect(left, box.top() - slot.height(), slot.width(), slot.height())
+                    painter.drawText(above, centre, displayed(bar.value_text))
+                if has_labels:
+                    painter.setPen(QColor(theme.palette.muted))
+                    text = metrics.elidedText(bar.label, Qt.TextElideMode.ElideRight, slot.width() - 2)
+                    below = QRect(left, area.bottom() + 2, slot.width(), slot.height())
+                    painter.drawText(below, centre, displayed(text))

@@ -129,6 +129,12 @@ class MasonryLayout(_BaseLayout):
         self._max_columns = max_columns
         self._cache: dict[int, list[tuple[QLayoutItem, QRect]]] = {}  # keyed by width
 
+    def set_max_columns(self, max_columns: int) -> None:
+        """Change the limit on the number of columns."""
+        if max_columns != self._max_columns:
+            self._max_columns = max_columns
+            self.invalidate()
+
     def invalidate(self) -> None:
         self._cache = {}
         super().invalidate()

@@ -198,6 +198,18 @@ def list_overflow(menu: QMenu, root: QWidget) -> None:
     menu.aboutToShow.connect(rebuild)
 
 
+def fold_into_menu(menu_button: QPushButton, *tools: QPushButton) -> QPushButton:
+    """Move buttons into the menu of another, and return that one. Hiding a button hides its entry."""
+    holder = QWidget(menu_button)
+    holder.setLayout(hbox(*tools))
+    holder.hide()
+
+    def fill(menu: QMenu) -> None:
+        menu.addActions([_action_for(tool, menu) for tool in tools if tool.isVisibleTo(holder)])
+
+    return attach_lazy_menu(menu_button, fill)
+
+
 def _action_for(tool: QPushButton, menu: QMenu) -> QAction:
     action = QAction(tool.icon(), tool.accessibleName(), menu)
     action.setObjectName(tool.objectName())

@@ -143,6 +143,7 @@ class SubmitAndGradeScenario:
         await mia.wait_for_text("Synced to")
         await mia.settle()
         receipt = self.folder / "receipt.pdf"
+        await mia.click("receipt.details")
         await mia.click("receipt.save")
         await mia.choose_file(receipt)
         await eventually(receipt.exists, "the receipt's PDF")
@@ -232,7 +233,7 @@ class SubmitAndGradeScenario:
         assert "Feedback on" not in mia.texts(), "drafts must be hidden"
         await omar.activate()
         await omar.click("grading.release")
-        await omar.wait_for_text("3 will be released now, 0 skipped.")
+        await omar.wait_for_text("3 will be released now.")
         await omar.click("release.ok")
         await eventually(
             lambda: all(row.released is not None for row in omar.page.list.rows.rows), "all released"

@@ -25,7 +25,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import HOUR
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN
-from lms_desktop.views.gradebook.headers import wrap_title
+from lms_desktop.views.gradebook.headers import SUMMARY_ROLE, wrap_title
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
 from tests.e2e.lab import sign_in, submit_file
@@ -62,6 +62,11 @@ def test_typed_grade_is_a_draft_until_released_and_the_student_sees_the_same_tot
     student.wait_for_text("Applied")
     student.settle()
     assert not student.find("grades.total.1").visibleRegion().isEmpty()
+    chart = student.find("grades.results")
+    assert [bar.value for bar in chart.bars] == [9000, 7500]
+    assert chart.accessibleName().endswith("90%. Participation: 75%")
+    student.window.shell.navigate(Route("course", omar.page.course_id))
+    student.wait_for_text("18 / 20")
     student.window.shell.navigate(Route("course_grades", omar.page.course_id))
     student.wait_for_text("90% × 80% + 75% × 20% = 87% (B)")
 
@@ -167,6 +172,10 @@ def test_add_column_paste_chart_and_delete(omar) -> None:
     omar.wait_until_closed("paste_grades")
     omar.settle()
     assert mia(omar).cells[column].latest.points == 950
+    header = omar.page.table.rows.first_item_column + column, Qt.Orientation.Horizontal
+    assert omar.page.table.rows.headerData(*header, SUMMARY_ROLE).average == "62.5%"
+    spoken = omar.page.table.rows.headerData(*header, Qt.ItemDataRole.AccessibleDescriptionRole)
+    assert spoken == "Class average: 62.5%. Graded: 2. Students by percentage: 30–39: 1, 90+: 1"
     omar.choose_menu_item("gradebook.more", "gradebook.more.statistics")
     omar.settle()
     assert [bar.label for bar in omar.find("statistics.histogram").bars if bar.value] == ["30–39", "90+"]

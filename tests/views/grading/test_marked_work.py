@@ -9,7 +9,7 @@ from lms_desktop.views.submissions import marked_work
 from tests.support.files.archives import export_archive
 from tests.views.actor import Actor, OpenApp
 from tests.views.grading.marking import ANSWER, hand_in, highlighted, photos, press, show_work
-from tests.views.grading_page import GradingScenario, release
+from tests.views.grading_page import GradingScenario, committed_rows, release, select_student
 from tests.views.grading_page import grader as grader
 from tests.views.grading_page import intervals as intervals
 from tests.views.grading_page import scenario as scenario
@@ -69,8 +69,29 @@ def test_photos_count_together_towards_the_download_limit(
     press(grader, "G", "9")
     release(grader)
     mia = open_as_mia(open_app, scenario)
-    assert not mia.page.marked_work.file.path
-    assert "Open it from your submission history." in mia.visible_text()
+    viewer = mia.page.marked_work.file
+    assert viewer.path == ("01.jpg",)
+    assert viewer.reader.pages == 1
+    assert "Only the first photo is loaded." in mia.visible_text()
+
+    chooser = mia.find("marked.files")
+    chooser.activated.emit(1)
+    mia.wait_until(lambda: viewer.reader.pages == 2)
+    assert "Only the first photo is loaded." not in mia.visible_text()
+
+
+def test_save_and_next_skips_students_without_work_while_any_is_ungraded(grader, scenario) -> None:
+    first, second, without_work = committed_rows(grader, scenario)
+    select_student(grader, second)
+    press(grader, "G", "9")
+    press(grader, "Ctrl+Return")
+    grader.settle()
+    assert grader.page.list.selected_row().student == first.student
+
+    press(grader, "Ctrl+A", "8")
+    press(grader, "Ctrl+Return Ctrl+Return")
+    grader.settle()
+    assert grader.page.list.selected_row().student == without_work.student
 
 
 def test_longest_answer_in_hindi_is_replicated(scenario, run) -> None:

@@ -63,7 +63,7 @@ def test_student_reads_the_marks_on_her_words(grader, scenario, open_app, tmp_pa
     assert annotated.card.isHidden(), "A card would cover the work"
     assert annotated.list.currentRow() == 1
     assert "answer.txt, version 2" not in mia.visible_text()
-    mia.press("receipt.show")
+    mia.press("receipt.details")
     assert "answer.txt, version 2" in mia.visible_text()
 
 

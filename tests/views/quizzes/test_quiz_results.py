@@ -88,7 +88,7 @@ def column_texts(omar: Actor, title: str) -> list[str]:
 def test_one_list_serves_exemptions_and_the_exam_and_the_questions_stay(omar: Actor, mia: Session) -> None:
     publish(omar, "short_answer", "essay", settings=EXAM)
     omar.find("submission_list.table").select(mia.person.number)
-    omar.press("submission_list.exempt")
+    omar.choose_menu_item("monitor.more", "submission_list.exempt")
     omar.type("exemption_dialog.reason", "Away")
     confirm(omar, "exemption_dialog")
     assert column_texts(omar, "Details")[0] == "Away"
@@ -123,6 +123,8 @@ def test_exam_is_started_extended_ended_and_collected(omar: Actor, mia: Session)
     confirm(omar, "add_time")
     row = mias_row(omar)
     assert (row.status[0], row.computer, row.progress) == ("Left the window", "A", "1 / 2")
+    counts = {bar.label: bar.value for bar in omar.find("monitor.statuses").bars if bar.value}
+    assert counts == {"Left the window": 1, "Not admitted": 2}
     assert row.live.deadline - row.live.row.started == 50 * 60_000
     omar.run(attempt.close())
     omar.press("monitor.end")

@@ -78,7 +78,11 @@ def test_exam_is_taken_by_keyboard_and_ends_with_a_receipt(mia: Actor) -> None:
     submit(mia)
     assert not mia.window.isFullScreen()
     mia.press("attempt.done")
-    mia.find("receipt.save")
+    mia.wait_for_text("RECEIPT")
+    shown = mia.visible_text(mia.page)
+    assert "Your score will appear here when your instructor releases it." in shown
+    assert shown.count("Submitted") == 1
+    assert "answers.quiz" not in shown
     (history,) = mia.run(load_attempt_histories(staff, quiz))
     assert [response.value() for response in history.submitted.save.answers.responses] == ["Lisbon"]
 

@@ -77,6 +77,21 @@ def test_a_course_without_work_has_no_totals_or_progress(open_app) -> None:
     assert omar.visible_text().count("Course total") == len(omar.run(courses.list_courses(staff))) - 1
 
 
+def test_charts_show_released_results_and_weekly_attendance(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    staff = omar.window.session
+    book = first_book(omar)
+    course = book.course.course
+    student = next(line.student for line in book.lines if line.username == "mia")
+    today = omar.run(school_today(staff))
+    monday = today - timedelta(days=today.weekday() + 14)
+    for days, mark in ((0, Mark.LATE), (1, Mark.ABSENT), (2, Mark.EXCUSED), (7, Mark.PRESENT)):
+        omar.run(mark_lesson(staff, course, LessonKey(monday + timedelta(days=days)), {student: mark}))
+    go(omar, Route("student_page", student))
+    assert [bar.text for bar in omar.find(f"student.weeks.{course}").bars] == ["1 / 2", "1 / 1"]
+    assert omar.find(f"student.results.{course}").bars[0].text == "90%"
+
+
 def test_the_dashboard_does_not_attribute_a_staff_message_to_the_student(open_app) -> None:
     omar = open_app("A").sign_in("omar")
     mia = omar.run(open_session(omar.school, "mia"))

@@ -156,7 +156,6 @@ def test_submit_view_receipt_and_resubmit(open_app, tmp_path: Path) -> None:
     assert steps == sorted(steps), "progress must be monotonic"
     card = panel.receipt.card
     assert "Synced to" in actor.visible_text(card)
-    assert SAMPLE.name in actor.visible_text(card)
     font_sizes = {
         child.text(): child.font().pointSizeF() for child in card.findChildren(QLabel) if child.isVisible()
     }
@@ -164,6 +163,7 @@ def test_submit_view_receipt_and_resubmit(open_app, tmp_path: Path) -> None:
     assert "SHA-256" not in actor.visible_text(card)
     actor.press("receipt.details", settle=False)
     assert "SHA-256" in actor.visible_text(card)
+    assert SAMPLE.name in actor.visible_text(card)
     actor.press("receipt.copy_digest", settle=False)
     assert QApplication.clipboard().text() == hashlib.sha256(SAMPLE.read_bytes()).hexdigest()
     actor.press("receipt.save", settle=False)

@@ -101,10 +101,11 @@ def test_submit_files_with_merged_pdf_then_view_and_unsubmit(zofia: Actor, tmp_p
     zofia.wait_until(lambda: "3 files" in zofia.visible_text(panel))
     zofia.press("submission.submit", settle=False)
     zofia.wait_for_text("RECEIPT")
+    zofia.press("receipt.details")
     zofia.wait_for_text(" and 2 more")
     zofia.wait_until(lambda: not merged.exists())
     zofia.settle()
-    zofia.press("assignment.version.1")
+    zofia.press("marked.open")
     zofia.wait_until(lambda: zofia.page.reader.pages == 4)
     chooser = zofia.page.chooser
     assert chooser.count() == 3
@@ -276,6 +277,7 @@ def test_viewer_prints_and_opens_document_externally(open_app, tmp_path: Path) -
         mia.press("reader.outside", settle=False)
         mia.wait_until(lambda: opened)
         select_submitted_work(mia)
+        mia.press("receipt.details", settle=False)
         mia.press("receipt.outside", settle=False)
         mia.wait_until(lambda: len(opened) == 2)
     finally:

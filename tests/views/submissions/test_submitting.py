@@ -157,7 +157,7 @@ def test_queued_submission_can_be_cancelled_without_quorum(zofia: Actor, school:
         submit_file(zofia, SAMPLE)
         zofia.press("submission.cancel_pending", settle=False)
         dialog = zofia.dialog("recall")
-    zofia.wait_for_text("Version 1")
+    zofia.wait_for_text("RECEIPT")
     zofia.wait_for_text(SAMPLE.name)
     zofia.press("recall.ok", settle=False)
     zofia.wait_until(lambda: "already been submitted" in dialog.error_banner.text())
@@ -169,7 +169,7 @@ def test_queued_submission_can_be_cancelled_without_quorum(zofia: Actor, school:
 @pytest.mark.usefixtures("cluster")
 def test_unsubmit_without_quorum_is_shown_as_pending(zofia: Actor, school: DemoSchool) -> None:
     submit_file(zofia, SAMPLE)
-    zofia.wait_for_text("Version 1")
+    zofia.wait_for_text("RECEIPT")
     with without_quorum(school):
         zofia.press("submission.unsubmit", settle=False)
         zofia.press("withdraw.ok", settle=False)
@@ -243,7 +243,7 @@ def test_sign_out_waits_for_submission_to_be_saved(
     again = open_app("A").sign_in("zofia")
     assert not any("Resuming" in message.text for message in again.window.messages.history)
     again.window.shell.navigate(Route("assignment", assignment))
-    again.wait_for_text("Version 1")
+    again.wait_for_text("RECEIPT")
 
 
 def test_submission_interrupted_by_lock_resumes_on_unlock(
@@ -256,7 +256,7 @@ def test_submission_interrupted_by_lock_resumes_on_unlock(
     zofia.wait_until(lambda: session.locked)
     upload_released.set()
     zofia.unlock("zofia")
-    zofia.wait_for_text("Version 1")
+    zofia.wait_for_text("RECEIPT")
 
 
 def test_window_stays_open_to_report_save_failure(
@@ -339,7 +339,7 @@ def test_generated_file_is_kept_for_resuming_failed_submission(
         zofia.lock()
     zofia.unlock("zofia")
     zofia.window.shell.navigate(Route("assignment", unfinished.assignment))
-    zofia.wait_for_text("Version 1")
+    zofia.wait_for_text("RECEIPT")
 
 
 def test_choosing_another_file_discards_failed_submission(
@@ -467,7 +467,7 @@ def test_invalid_files_are_reported_and_latest_contents_are_submitted(
     zofia.wait_for_text("The file list has been refreshed")
     assert "Not included: The file cannot be read (work/3.txt)" in zofia.visible_text(panel)
     zofia.press("submission.submit", settle=False)
-    zofia.wait_for_text("Version 1")
+    zofia.wait_for_text("RECEIPT")
     session = zofia.window.session
     page = zofia.run(load_assignment_details(session, assignment=assignment))
     work = zofia.run(submit.open_own_submission(session, version=page.current_version))

@@ -41,6 +41,21 @@ def start_typing(zofia: Actor) -> int:
     return assignment
 
 
+def test_typed_answer_gets_the_whole_width_and_is_shown_once_submitted(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    start_typing(zofia)
+    zofia.settle()
+    assert zofia.find("submission.answer").width() > 0.8 * zofia.page.width()
+
+    zofia.press("submission.submit_answer")
+    zofia.wait_for_text("RECEIPT")
+    assert zofia.find("marked.text").toPlainText() == "Mars and Venus"
+    shown = zofia.visible_text(zofia.page)
+    assert shown.count("Submitted") == 1
+    for noise in ("answer.txt", "Submission history", "No instructions"):
+        assert noise not in shown
+
+
 def test_typed_answer_follows_the_student_and_is_collected(open_app: OpenApp) -> None:
     zofia = open_app("A").sign_in("zofia")
     assignment = start_typing(zofia)
@@ -203,6 +218,7 @@ def test_typed_answer_becomes_a_pdf_if_one_is_required(open_app: OpenApp) -> Non
     type_instead_of_uploading(zofia, required_files=(RequiredFile(("*.pdf",)),))
     zofia.press("submission.submit_answer")
     zofia.press("submission.submit")
+    zofia.press("receipt.details")
     zofia.wait_for_text("Planets.pdf, version 1")
 
 
