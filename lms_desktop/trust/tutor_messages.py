@@ -51,7 +51,7 @@ MissingWords = Annotated[
 HistoryText = Annotated[str, Meta(max_length=MAX_QUESTION_LENGTH)]
 
 
-@values_since(SAMPLE_REPLY=2)
+@values_since(TOPICS=2, SAMPLE_REPLY=2)
 class StudyKind(IntEnum):
     """The kinds of study help."""
 
@@ -65,6 +65,8 @@ class StudyKind(IntEnum):
     """Like `EXPLANATION`, but the request omits the correct answer, because the student may not see it."""
     CHECK = 6
     """Check a student's own work, which is in the question's text and attached text."""
+    TOPICS = 7
+    """List the main topics of a material, for suggested questions."""
     SAMPLE_REPLY = 8
     """Give feedback on the built-in reply whose index is `offset`. Only the sample course has these."""
 
@@ -73,7 +75,7 @@ class StudyTask(Record):
     """Study help that was requested with a button. The tutor recognises typed requests itself.
 
     Attributes:
-        document: The material to summarise, to practise or to draft a question from.
+        document: The material to summarise, to practise, to list the topics of or to draft a question from.
         file: Which of its files to summarise or to practise.
         offset: How many review questions or drafts the app has already received.
     """

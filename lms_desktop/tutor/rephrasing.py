@@ -1,18 +1,23 @@
 """Finds something new to show a student who still does not understand an answer.
 
 Nodes keep no state per conversation, so a topic's alternatives form a fixed sequence, and the number of
-requests in a row selects one: an example, other passages, and last the answer's best sentence on its own.
+requests in a row selects one: an example, other passages, and last what follows the answer's best sentence.
 On a page that declares roles, the sequence is the worked examples of the answer's section.
+
+Similarity alone does not keep to the topic: a passage on quicksort resembles a question on insertion sort.
+So another passage must also name the topic at its start. Offering nothing is better than changing the topic.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import islice
+from itertools import islice, takewhile
 from typing import Final
 
 from lms_desktop.documents.text.blocks import RoleBlock
 from lms_desktop.text.content_roles import ContentRole
 from lms_desktop.trust.tutor_messages import MAX_SOURCES, QuotedPassage
+from lms_desktop.tutor.ingest.chunking import Passage
+from lms_desktop.tutor.ingest.non_answers import is_heading, without_heading
 from lms_desktop.tutor.retrieval.encoder import Encoder, FloatArray
 from lms_desktop.tutor.retrieval.index import CourseIndex
 from lms_desktop.tutor.retrieval.search import (
@@ -33,7 +38,7 @@ request.
 """
 # An alternative needs this share of the best sentence's cosine. Anything lower is about something else.
 _SIMILARITY_RATIO: Final = 0.75
-_SHORTER_RATIO: Final = 0.6  # of the answer's length; a longer best sentence would only repeat it
+_OPENING_SENTENCES: Final = 2  # a heading and the sentence below it
 
 
 def find_section_example(
@@ -47,8 +52,8 @@ def find_section_example(
     """Return the next declared worked example for an answer as consecutive quotes, or none if none is left.
 
     Examples under the same heading as the explanation come first. One from elsewhere on its page must
-    resemble the topic, or name it in its text or its section's heading. Glossaries and summaries stand apart
-    from the section that they refer to, so the explanation is the best of the other passages.
+    name the topic in its text or its section's heading. Glossaries and summaries stand apart from the section
+    that they refer to, so the explanation is the best of the other passages.
 
     Args:
         course: The index that was searched.
@@ -83,7 +88,7 @@ def find_section_example(
         (
             block
             for block, hits in examples.items()
-            if block.section in sections or any(map(is_on_topic, hits))
+            if block.section in sections or any(_has_words(hit.passage.text, topic_words) for hit in hits)
         ),
         key=lambda block: (block.section != section, -max(hit.score for hit in examples[block])),
     )
@@ -146,6 +151,8 @@ def find_alternative(
     quoted = select_quotes(answer_hits, 1)  # further sources are collapsed, so they do not count as read
     shown = " ".join([*answers[:topic_turn], *(source.quote for source in quoted)])
     min_score = _SIMILARITY_RATIO * max((hit.score for hit in hits), default=0.0)
+    if answer_hits:
+        hits = _keep_to_topic(hits, answer_hits[0].passage, topic)
     alternatives = []
     if allow_example and (example := _find_example(hits, topic, shown, min_score)):
         alternatives.append(example)
@@ -154,14 +161,46 @@ def find_alternative(
         by_passage = {hit.passage: hit for hit in hits}
         hits = [by_passage[hit.passage] for hit in answer_hits if hit.passage in by_passage]
     alternatives += islice(_unseen_passages(hits, shown, min_score), MAX_REPHRASINGS - 1 - len(alternatives))
-    if quoted and quotable_sentences(passage := answer_hits[0].passage):
-        sentence = passage.quote(*passage.sentences[answer_hits[0].best_sentence], quoted[0].score)
-        is_prose = not sentence.quote.startswith(("```", "|"))  # one line of code or a table explains nothing
-        if is_prose and len(sentence.quote) <= _SHORTER_RATIO * len(quoted[0].quote):
-            alternatives.append(sentence)
+    if quoted and (rest := _quote_continuation(answer_hits[0], quoted[0])):
+        alternatives.append(rest)
     shown_since = " ".join(answers[topic_turn + 1 :])
     remaining = alternatives[rephrasings - 1 :]
     return next((source for source in remaining if not contains_text(shown_since, source.quote)), None)
+
+
+def _quote_continuation(hit: Hit, answer: QuotedPassage) -> QuotedPassage | None:
+    """Quote what follows the best sentence, up to the next heading. The first answer folded most of it."""
+    if answer.emphasis is None:
+        return None
+    passage = hit.passage
+    emphasised = answer.quote[slice(*answer.emphasis)]
+    numbers = range(len(passage.sentences))
+    best = next((n for n in numbers if contains_text(passage.sentence(n), emphasised)), hit.best_sentence)
+    quotable = quotable_sentences(passage)
+
+    def continues_section(index: int) -> bool:
+        starts_section = (
+            is_heading(passage, index) or without_heading(passage, index) != passage.sentences[index]
+        )
+        return index in quotable and not starts_section
+
+    following = list(takewhile(continues_section, numbers[best + 1 :]))
+    if not following:
+        return None
+    return passage.quote(
+        passage.sentences[following[0]][0], passage.sentences[following[-1]][1], answer.score
+    )
+
+
+def _keep_to_topic(hits: Sequence[Hit], answer: Passage, topic: str) -> list[Hit]:
+    """Keep the answer's own passage, and those that open with the words it shares with the question."""
+    topic_words = _shared_words(topic, answer.text)
+
+    def opens_with_topic(passage: Passage) -> bool:
+        opening = [index for index in quotable_sentences(passage) if index < _OPENING_SENTENCES]
+        return _has_words(" ".join(map(passage.sentence, opening)), topic_words)
+
+    return [hit for hit in hits if hit.passage == answer or opens_with_topic(hit.passage)]
 
 
 def _find_example(hits: Sequence[Hit], topic: str, shown: str, min_score: float) -> QuotedPassage | None:

@@ -99,6 +99,7 @@ class QuestionRouter:
                 previous = self._route_turn(turn, result, previous)
         routed = self._route_turn(request, classification, previous)
         if routed.classification.decision.reason == RelevanceReason.REPHRASE:
+            routed = self._narrow_topic(request, routed)
             evidence = self.search(request, routed.classification)
             request = replace(request, text=routed.classification.query)
             routed = routed._replace(
@@ -126,6 +127,22 @@ class QuestionRouter:
         )
         others = [hit for hit in evidence.hits if hit.passage != definition.passage]
         return evidence._replace(hits=[definition, *others], is_literal=True, is_definition=is_exact)
+
+    def _narrow_topic(self, request: AuthorisedQuestion, routed: RoutedQuestion) -> RoutedQuestion:
+        """Give a request to rephrase the topic that its question was answered with.
+
+        The query of a follow-up includes earlier questions. If it had a topic of its own after all, searching
+        for that query again would return to the earlier topic.
+        """
+        if not routed.rephrasings or self.reranker is None:
+            return routed
+        question, _answer = request.history[-routed.rephrasings]
+        if question == routed.classification.query or refers_back(question):
+            return routed
+        alone = self._classify_text(request, question)
+        if not self.search(request, alone).is_certain(self.reranker.calibration):
+            return routed
+        return routed._replace(classification=alone._replace(decision=routed.classification.decision))
 
     def _excluded_documents(self, request: AuthorisedQuestion) -> set[int]:
         return {*request.closed, *request.solutions, *self.tasks}

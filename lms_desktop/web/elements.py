@@ -150,14 +150,17 @@ def course_class(course: int, colour: int | None) -> str:
     return f"course{course % COURSE_COLOURS if colour is None else colour}"
 
 
-def screen(title: str, *content: Content, subtitle: str = "", back: str = "", course: int = 0) -> Element:
+def screen(
+    title: str, *content: Content, subtitle: str = "", back: str = "", course: int = 0, tools: Content = None
+) -> Element:
     """Build a screen. `back` is where its Back button leads if the screen was opened directly.
 
-    Its content follows the direction of `course`, or else of the interface.
+    Its content follows the direction of `course`, or else of the interface. `tools` end the header's line.
     """
     button = back and h("a.icon-button", icon("back"), href=back, aria_label=_("Back"), data_back=True)
     heading = h("div", h("h1", title, tabindex=-1, dir="auto"), subtitle and h("p.muted", subtitle))
-    return h("div.screen", h("header", button, heading), content, data_course=str(course) if course else None)
+    header = h("header", button, heading, tools and h("div.tools", tools))
+    return h("div.screen", header, content, data_course=str(course) if course else None)
 
 
 def card(title: str, *content: Content, **attrs: object) -> Element:

@@ -26,6 +26,8 @@ os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
 from msgspec.structs import replace
 from PySide6.QtGui import QAction
 
+from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.assessment.walkthrough import Walkthrough
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import staff as staff_api
 from lms_desktop.client.files.printouts import PrintableInvitation
@@ -35,19 +37,24 @@ from lms_desktop.client.people import people as people_api
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.people.recovery_kit import build_kit_text
 from lms_desktop.client.people.roster import importer
-from lms_desktop.client.session import Role
+from lms_desktop.client.session import Role, Session
 from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import my_submissions as history_api
 from lms_desktop.client.submissions import submit as submit_api
 from lms_desktop.client.tutor.chat import state_from_exchange
 from lms_desktop.client.tutor.insights import group_questions
+from lms_desktop.client.tutor.practice import QuizQuestion
+from lms_desktop.client.tutor.self_check import SelfCheck, Topic
+from lms_desktop.client.tutor.study import Suggestion, Suggestions
 from lms_desktop.client.tutor.tutor import TutorState
+from lms_desktop.demo.content.guided_practice import PROBLEMS
 from lms_desktop.demo.launcher.window import DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import ItemState, QuorumShortfall
 from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.resources import resource
 from lms_desktop.school.messages.threads import ThreadState
+from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.tutor.tutor import TutorMode, TutorPolicyRow
 from lms_desktop.trust.keyring import RecoveryKey, generate_invitation_code
 from lms_desktop.views.courses.dialogs import CourseDialog
@@ -238,11 +245,35 @@ async def capture_student(camera: Camera, school: DemoSchool) -> None:
     window.close()
 
 
+def sample_check(session: Session, course: int) -> SelfCheck:
+    """Return a **Check yourself** that shows its first hint."""
+    item = PROBLEMS[1]
+    quiz = QuizRow(course, 1, "Practice: counting steps", 0, QuizSettings(practice=True), b"", None, (), ())
+    check = SelfCheck(session, course, Topic("binary search", frozenset(), frozenset()))
+    check.queue.append(QuizQuestion(quiz, item, item.prompt(), None, ""))
+    check.is_open = True
+    check.needs_retry = True
+    check.walkthrough = Walkthrough(item, None)
+    return check
+
+
 async def capture_tutor(camera: Camera, window: AppWindow, route: Route, material: int) -> None:
     """Capture the tutor page in each of its states."""
     await camera.capture_page("ask-empty", window, route)
     page = current_page(window)
+    questions = (
+        Suggestion("Can you explain merge sort?"),
+        Suggestion(sample_conversations.LONG_QUESTION[:150]),
+    )
+    page._empty.show_suggestions(Suggestions("Week 6: Sorting", questions), print)
+    await wait_for_layout()
+    camera.capture("ask-suggestions", window)
     states = sample_conversations.states()
+    page._chat.checks[0] = sample_check(page.session, route.key)
+    page._chat.states.append(states["extractive"])
+    page._on_change(0)
+    await wait_for_layout()
+    camera.capture("ask-check", window)
     states["answered"] = states.pop("answered")  # last, so that it is shown beside the cited page
     for name, state in states.items():
         page.new_conversation()
@@ -254,8 +285,6 @@ async def capture_tutor(camera: Camera, window: AppWindow, route: Route, materia
         await wait_until_shown(lambda: not page._cards[0]._redraw_timer.isActive())
         camera.capture(f"ask-{name}", window)
     page.composer.setPlainText("May the list hold the same number more than once?")
-    page._answers = (sample_conversations.class_answer(),)
-    page._on_edit()
     page.open_source(sample_conversations.source(document=material))
     await wait_for_render(window)
     camera.capture("ask-cited", window)

@@ -1,12 +1,17 @@
 """A student who still does not understand gets something new each time, with the real classifiers."""
 
+import shutil
 from collections.abc import Sequence
+from contextlib import closing
+from pathlib import Path
 from typing import NamedTuple
 
 import pytest
 from msgspec.structs import replace
 
+from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.protocol.tutor import Document, RelevanceReason
+from lms_desktop.resources import resource
 from lms_desktop.trust.tutor_messages import QuotedPassage, extractive_answer, truncate_history
 from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.llm.answer_filter import AnswerFilter
@@ -16,6 +21,7 @@ from lms_desktop.tutor.relevance.classifier import BackgroundSet, RelevanceClass
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import IndexStore
 from lms_desktop.tutor.retrieval.reranker import Reranker
+from lms_desktop.tutor.standalone import Trial, load_trial_course
 from lms_desktop.tutor.worker.answers import build_grounding, build_guard, plan_answer, select_sources
 from lms_desktop.tutor.worker.indexer import IndexedCourse
 from tests.tutor.courses import make_question
@@ -96,7 +102,7 @@ def converse(
 @pytest.mark.parametrize(
     ("topic", "again", "documents"),
     [
-        ("what are independent events", AGAIN, [CHANCE]),
+        ("what are independent events", AGAIN, []),
         ("what is osmosis", AGAIN, [RAISIN, OSMOSIS]),
         ("qu'est-ce que l'érosion", "je comprends toujours pas", [CANYON, EROSION]),
     ],
@@ -110,6 +116,30 @@ def test_each_request_gets_a_new_passage_until_none_is_left(
     assert [source.document for source in sources] == documents
     assert answer.sources[0] not in sources
     assert not any(reply.sources for reply in replies[len(documents) :])
+
+
+@pytest.mark.usefixtures("search_models")
+def test_a_similar_passage_about_another_topic_is_not_offered(tmp_path: Path) -> None:
+    readings = tmp_path / "readings"
+    readings.mkdir()
+    for name in ("searching.pdf", "sorting.pdf"):
+        shutil.copy(resource("courses", name), readings)
+    other_topics = {
+        "How does insertion sort work?": ("quicksort", "merge"),
+        "How does merge sort work?": ("quicksort", "insertion"),
+        "Why does binary search need a sorted list?": ("answers.", "linear search", "merge"),
+    }
+    with closing(Trial(load_trial_course(readings), tmp_path, None)) as trial:
+        trial.build_index(lambda _done, _total: None)
+        for question, words in other_topics.items():
+            previous = question
+            trial.ask(TrialQuestion(question))
+            for again in ("i dont get it, can you explain it simpler", AGAIN, "I don't get it"):
+                result = trial.ask(TrialQuestion(again, previous))
+                previous = again
+                assert result.reason == RelevanceReason.REPHRASE
+                shown = " ".join(quote.quote for quote in result.quotes).casefold()
+                assert not any(word in shown for word in words), question
 
 
 def test_new_topic_starts_over(course: IndexedCourse) -> None:

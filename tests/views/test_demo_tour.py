@@ -5,13 +5,14 @@ from collections.abc import Callable, Iterator
 import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QApplication, QFileDialog
+from PySide6.QtWidgets import QApplication, QFileDialog, QLineEdit
 
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricItem
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.grading.rubrics.rubrics import save_rubric
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.tutor import TutorRequest
+from lms_desktop.demo.content.guided_practice import INSERTION_PROBLEM, PROBLEMS
 from lms_desktop.demo.launcher import tour
 from lms_desktop.demo.launcher.app_window import DemoAppWindow
 from lms_desktop.demo.launcher.options import LauncherOptions
@@ -19,6 +20,7 @@ from lms_desktop.demo.launcher.window import SIZE, DemoLauncherWindow
 from lms_desktop.demo.school import DemoPerson, DemoSchool
 from lms_desktop.school.limits import CONVERSATION_ID_BYTES
 from lms_desktop.views.grading.grading_page import GradingPage
+from tests.support.tutor.practice_quizzes import publish_items
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.barrier import wait_for_render
 from tests.views.controls import press, wait_for_control
@@ -163,7 +165,16 @@ def test_steps_are_ticked_off_by_what_the_user_did(open_launcher, school: DemoSc
     run(store_unanswered_question(mia.session, mia.shell.page.course_id))
     wait_for_check(run, mia)
     assert launcher.tour.done == {tour.SUBMIT, tour.GRADE}
+    run(publish_items(instructor, mia.shell.page.course_id, "Practice", (*PROBLEMS, INSERTION_PROBLEM)))
     press(run, mia, "ask.send")
+    check = "ask.exchange.1.check"
+    press(run, mia, f"{check}.open")
+    for reply, expected in (("3", "Hint 1"), ("2", "Correct")):
+        wait_for_check(run, mia)
+        assert tour.ASK not in launcher.tour.done
+        find(mia, f"{check}.item.text").parentWidget().findChild(QLineEdit).setText(reply)
+        press(run, mia, f"{check}.check")
+        assert expected in visible_text(mia)
     run.until(lambda: tour.ASK in launcher.tour.done)
 
     press(run, launcher, "tour.read")

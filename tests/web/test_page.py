@@ -98,7 +98,7 @@ async def test_homework_at_night_is_graded_on_an_offline_laptop(
             await page.get_by_label("Your question").fill("What are glaciers made of?")
             await page.keyboard.press("Enter")
             await see(page, "The answer is complete")
-            await page.locator(".source", has_text=FACT).get_by_role("link", name="Ice").click()
+            await page.locator(".answer", has_text=FACT).get_by_role("link", name="Ice").click()
             await expect(page.get_by_role("heading", level=1)).to_contain_text("Ice")
             await see(page, FACT)
 

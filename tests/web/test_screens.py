@@ -313,6 +313,20 @@ async def test_typed_work_can_be_checked(classroom: Classroom) -> None:
 
 
 @async_test
+async def test_the_empty_tutor_page_suggests_questions(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
+        page = Material("Glaciers", text="A glacier is a river of ice. It forms where snow does not melt.")
+        await add_material(classroom.instructor, course=classroom.course, content=page)
+        async with phone.tab() as app:
+            tab = Tab(app)
+            await tab.open(f"tutor/{classroom.course}")
+            await tab.wait_for("main points of “Glaciers”")
+            await tab.press("main points of “Glaciers”")
+            await tab.wait_for("river of ice")
+            assert "Suggested questions" not in await tab.open()
+
+
+@async_test
 async def test_buttons_summarise_and_practise_a_material_in_any_language(classroom: Classroom) -> None:
     async with paired_phone(classroom) as phone:
         questions = "1. जड़ें मिट्टी से क्या सोखती हैं?\n2. पत्तियाँ भोजन कैसे बनाती हैं?"

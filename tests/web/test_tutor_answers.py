@@ -14,6 +14,7 @@ from tests.views.sample_conversations import exchange
 from tests.web.elements import find
 
 SOURCE = Source(9, 3, "Ice is less dense.", title="Notes", file=1)
+LIST = replace(SOURCE, quote="- Ice floats.\n- It is less dense.", emphasis=(16, 33))
 ANSWER = ExchangeState("Why?", phase=ExchangePhase.ENDED, status=AnswerStatus.ANSWERED, sources=(SOURCE,))
 
 
@@ -57,9 +58,25 @@ def test_confirming_is_not_offered_if_it_would_repeat_the_passage() -> None:
     assert texts(answer, "button") == ["Ask the instructor"]
 
 
-def test_the_best_sentence_is_bold() -> None:
-    source = replace(SOURCE, quote="- Ice floats.\n- It is less dense.", emphasis=(16, 33))
-    assert texts(render(sources=(source,)), "strong") == ["It is less dense."]
+def leads(root: Element) -> list[str]:
+    return [element.text.strip() for element in root.walk() if element.attrs.get("class") == "lead"]
+
+
+def test_the_best_sentence_comes_first_in_large_type() -> None:
+    answer = render(sources=(LIST,))
+    assert leads(answer) == ["It is less dense."]
+    assert "Ice floats." in answer.text.partition("It is less dense.")[2]
+
+
+def test_generated_text_takes_the_lead_only_if_the_course_supports_it() -> None:
+    assert leads(render(text="Ice floats.")) == ["Ice floats."]
+    assert leads(render(text="It is hot.", unsupported=((0, 10),))) == [SOURCE.quote]
+
+
+def test_a_weak_match_is_shown_whole_with_its_best_sentence_in_bold() -> None:
+    answer = render(sources=(LIST,), reason_code="weak_match")
+    assert leads(answer) == []
+    assert texts(answer, "strong") == ["It is less dense."]
 
 
 def test_records_are_followed_by_the_best_passage() -> None:

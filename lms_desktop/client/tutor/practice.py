@@ -155,9 +155,7 @@ class PracticeRound:
         Raises:
             InvalidInputError: The student is taking an exam.
         """
-        if await self._session.query(list_running_exams, self._session.person.number):
-            raise InvalidInputError(_("Practice is off until you submit your exam."))
-        self._asked_ms = await self._session.now_ms()
+        await self._begin()
         await self.remove_withdrawn()
         await self.apply_corrections()
         if not self._has_quizzes:
@@ -166,9 +164,15 @@ class PracticeRound:
             self._has_quizzes = True
         is_running_out = len(self.queue) <= RETRY_GAP and self.missed.issuperset(self.queue)
         if is_running_out and self.response is None and not self.is_checked:
-            self.queue += await self._load_review_questions()
+            self.queue += await self._load_review_questions(self.topic)
             if self.queue and self.queue[0] is self._previous:
                 self.queue.insert(RETRY_GAP, self.queue.popleft())
+
+    async def _begin(self) -> None:
+        """Note when the next question is asked, unless the student is taking an exam."""
+        if await self._session.query(list_running_exams, self._session.person.number):
+            raise InvalidInputError(_("Practice is off until you submit your exam."))
+        self._asked_ms = await self._session.now_ms()
 
     async def remove_withdrawn(self) -> bool:
         """Drop questions that staff have since withdrawn. Return whether the current one is among them."""
@@ -290,13 +294,13 @@ class PracticeRound:
         self.walkthrough = None
         self.is_checked = False
 
-    async def _load_review_questions(self) -> list[SelfMarkedQuestion]:
+    async def _load_review_questions(self, topic: str) -> list[SelfMarkedQuestion]:
         if (offset := self._review_offset) is None:
             return []
         task = StudyTask(StudyKind.PRACTICE, offset=offset)
         try:
             sources = (
-                await run_study_task(self._session, course=self._course, task=task, text=self.topic)
+                await run_study_task(self._session, course=self._course, task=task, text=topic)
             ).sources
         except ClientError as error:
             sources = ()

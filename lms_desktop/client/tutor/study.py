@@ -1,11 +1,13 @@
 """The materials for which a button can request study help, and the questions that the tutor suggests."""
 
+from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.sources import Source, list_documents
+from lms_desktop.client.errors import ClientError
 from lms_desktop.client.session import Session
-from lms_desktop.client.tutor.tutor import StudyKind, StudyTask
+from lms_desktop.client.tutor.tutor import StudyKind, StudyTask, run_study_task
 from lms_desktop.file_types import is_indexable
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.plan import NO_SECTION
@@ -49,17 +51,38 @@ async def list_study_materials(session: Session, *, course: int) -> list[Source]
     return materials
 
 
-async def suggest_questions(session: Session, *, course: int) -> Suggestions:
-    """Suggest up to `MAX_SUGGESTIONS` questions about the published materials of the current week."""
+async def suggest_questions(session: Session, *, course: int, asks_tutor: bool) -> Suggestions:
+    """Suggest up to `MAX_SUGGESTIONS` questions about the published materials of the current week.
+
+    With `asks_tutor`, they are about the topics that the tutor finds in those materials. Requests for
+    summaries fill the remaining places.
+    """
     section, materials = await _list_current_materials(session, course)
-    summaries = [
+    materials = materials[:MAX_SUGGESTIONS]
+    topics = await _list_topics(session, course, materials) if asks_tutor else []
+    questions = [Suggestion(_("Can you explain {topic}?").format(topic=topic)) for topic in topics]
+    questions += [
         Suggestion(
             _("Give me the main points of “{title}”").format(title=material.title),
             StudyTask(StudyKind.SUMMARY, material.document, material.file),
         )
         for material in materials
     ]
-    return Suggestions(section, tuple(summaries[:MAX_SUGGESTIONS]))
+    return Suggestions(section, tuple(questions[:MAX_SUGGESTIONS]))
+
+
+async def _list_topics(session: Session, course: int, materials: Sequence[Source]) -> list[str]:
+    topics: dict[str, None] = {}
+    for material in materials:
+        task = StudyTask(StudyKind.TOPICS, material.document)
+        if len(topics) >= MAX_SUGGESTIONS or not session.supports(task):
+            break
+        try:
+            exchange = await run_study_task(session, course=course, task=task)
+        except ClientError:  # the student is told of any problem when she asks a question
+            break
+        topics |= dict.fromkeys(source.quote for source in exchange.sources)
+    return list(topics)
 
 
 async def _list_current_materials(session: Session, course: int) -> tuple[str, list[Source]]:

@@ -17,7 +17,7 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save
 from lms_desktop.demo.content import answers, columns, halving, programming, sorting
 from lms_desktop.demo.content.annotations import annotate_sample
 from lms_desktop.demo.content.class_quiz import QuizLesson
-from lms_desktop.demo.content.guided_practice import PROBLEMS
+from lms_desktop.demo.content.guided_practice import INSERTION_PROBLEM, PROBLEMS
 from lms_desktop.demo.content.homework import (
     DUE_AT,
     Homework,
@@ -227,7 +227,7 @@ async def _publish_sorting(classroom: Classroom, bank: ItemBank) -> None:
     draft = QuizDraft(SORTING_QUIZ, "Read about sorting first.", school_time(3, DUE_AT), plan)
     await _publish_test(classroom, bank, draft)
     exam_day = school_time(8, "12:00")
-    problems, _result = await bank.add(PROBLEMS)
+    problems, _result = await bank.add((*PROBLEMS, INSERTION_PROBLEM))
     plan = QuizPlan(tuple(map(FixedQuestion, problems)), QuizSettings(practice=True, attempts=MAX_ATTEMPTS))
     text = "If you are stuck, check your answer anyway. Hints will take you through the problem."
     await publish_quiz_draft(bank, random_id(), QuizDraft("Practice: counting steps", text, exam_day, plan))

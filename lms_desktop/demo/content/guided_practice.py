@@ -88,3 +88,17 @@ PROBLEMS: Final = (
         skills=(_SORTING,),
     ),
 )
+INSERTION_PROBLEM: Final = QuizItem(
+    "Insertion sort has put the cards 2, 5, 8 in order. The next card is 4. How many places does it "
+    "slide to the left?",
+    _number(2),
+    name="One round of insertion sort",
+    category=_CATEGORY,
+    feedback="The 4 passes the 8 and the 5, and stops at the 2. The cards are then 2, 4, 5, 8.",
+    hints=(
+        PracticeHint("The new card passes each larger card, and stops at a smaller one.", "One round"),
+        PracticeHint("Which of 2, 5 and 8 are larger than 4? Count them."),
+    ),
+    skills=(_SORTING,),
+)
+"""What **Check yourself** asks after the tour's question."""

@@ -21,9 +21,11 @@ from lms_desktop.demo.content.sorting import write_sorting
 from lms_desktop.demo.launcher.options import LauncherOptions
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool
 from lms_desktop.i18n import N_
-from lms_desktop.school.courses.assignments import SubmissionType, get_assignment
+from lms_desktop.school.courses.assignments import SubmissionType, get_assignment, list_assignments
 from lms_desktop.school.grading.grades import list_assignment_grades, list_grades_by_id
 from lms_desktop.school.people.people import list_keys_by_username
+from lms_desktop.school.quizzes.practice_results import PracticeResults
+from lms_desktop.school.records import list_records
 from lms_desktop.school.submissions.submission_status import (
     list_grading_summaries,
     list_outstanding_assignments,
@@ -170,8 +172,18 @@ async def _has_tutor_answer(session: Session, after: int) -> bool:
         answers = [row for row in exchanges if row.status is AnswerStatus.ANSWERED]
         # The sample questions are asked last, in other client sessions, while windows may be open.
         if any(row.position > after and row.client_session == session.client_session for row in answers):
-            return True
+            return await _has_finished_check(session, course.course, after)
     return False
+
+
+async def _has_finished_check(session: Session, course: int, after: int) -> bool:
+    """Return whether a practice result was saved. A course without a practice quiz needs none."""
+    if not any(
+        row.quiz is not None and row.quiz.practice for row in await session.query(list_assignments, course)
+    ):
+        return True
+    results = await session.query(list_records, PracticeResults.TYPE, session.person.number, course)
+    return any(row.position > after for row in results)
 
 
 async def _show_own_work(shell: Shell, options: LauncherOptions) -> None:
@@ -213,8 +225,8 @@ ASK: Final = WindowStep(
     title=N_("Ask the tutor"),
     summary=N_("Meanwhile, Mia wonders if she got it right."),
     action=N_("Open the tutor"),
-    hint=N_("A question is ready at the bottom. Click “Ask”, or type your own."),
-    result=N_("The tutor answers from the course, and cites the page."),
+    hint=N_("Click “Ask”, then “Check yourself”. Get it wrong once for a hint, then get it right."),
+    result=N_("The tutor cites the course, and its checks count towards Mia's reviews."),
     username=STUDENTS[0].username,
     show_page=_show_tutor,
     has_happened=_has_tutor_answer,

@@ -35,6 +35,7 @@ MAX_QUESTION_AGE_MS = 10 * 60_000
 HOUR_S = 3_600.0
 MAX_RATE_LIMIT_KEYS = 10_000
 PRACTICE_REQUESTS_PER_HOUR = 200  # these use no language model, so they are counted separately
+_PRACTICE_KINDS = (StudyKind.PRACTICE, StudyKind.TOPICS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,7 +147,7 @@ class QuestionAuthoriser:
 
     def _check_rate_limit(self, request: TutorQuestion, setting: TutorPolicyRow) -> None:
         """Count each question once, even if it returns after rebalancing."""
-        is_practice = request.study is not None and request.study.kind is StudyKind.PRACTICE
+        is_practice = request.study is not None and request.study.kind in _PRACTICE_KINDS
         limit = PRACTICE_REQUESTS_PER_HOUR if is_practice else setting.per_hour
         now = time.monotonic()
         key = (request.author, request.course, is_practice)

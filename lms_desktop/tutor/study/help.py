@@ -19,6 +19,7 @@ from lms_desktop.trust.tutor_messages import MAX_SOURCES, AnswerStatus, QuotedPa
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import CourseIndex
 from lms_desktop.tutor.retrieval.search import retrieve
+from lms_desktop.tutor.study.headings import find_topics
 from lms_desktop.tutor.study.outline import Part, is_ambiguous, match_parts
 from lms_desktop.tutor.study.requests import TypedRequest, asks_about_term, asks_for_gist, parse_request
 from lms_desktop.tutor.study.review_questions import ReviewQuestion, find_review_questions
@@ -127,6 +128,9 @@ class StudyHelp:
                 return StudyAnswer(RelevanceReason.PRACTICE, self._review_sources(chosen, "", task.offset))
             case StudyKind.PRACTICE:
                 return self._practise(text, task.offset)
+            case StudyKind.TOPICS:
+                passages = [self.index.passages[row] for part in parts for row in part.rows]
+                return StudyAnswer(RelevanceReason.PRACTICE, find_topics(passages))
             case StudyKind.EXPLANATION | StudyKind.CONCEPT:
                 sources = self.search(text)
                 return StudyAnswer(

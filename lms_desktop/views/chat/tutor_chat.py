@@ -3,19 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
 from PySide6.QtCore import QSize, Qt, QTimer
 from PySide6.QtWidgets import QWidget
+from shiboken6 import isValid
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.sources import Source
+from lms_desktop.client.errors import ClientError
 from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.printouts import safe_file_name
 from lms_desktop.client.formatting import format_time_ago, now_ms
-from lms_desktop.client.messages import threads as threads_api
-from lms_desktop.client.messages.threads import PublishedAnswer, find_similar_answers
 from lms_desktop.client.session import Role
 from lms_desktop.client.tutor import conversations as conversations_api
 from lms_desktop.client.tutor import safety
@@ -24,12 +25,14 @@ from lms_desktop.client.tutor import tutor_settings as settings_api
 from lms_desktop.client.tutor.chat import ExchangeState
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import AnswerStatus, Exchange
+from lms_desktop.client.tutor.practice_results import send_results
+from lms_desktop.client.tutor.self_check import SelfCheck, Topic, question_text
 from lms_desktop.client.tutor.study import Suggestion, list_study_materials, suggest_questions
 from lms_desktop.i18n import N_, _, format_integer, ngettext, pgettext
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.tutor.tutor import TutorMode, TutorPolicyRow
-from lms_desktop.text.tex_text import replace_tex
+from lms_desktop.views.chat.check_card import CheckCard
 from lms_desktop.views.chat.welcome import WelcomePanel
 from lms_desktop.views.screen.autosave import TextAutosave
 from lms_desktop.views.screen.chat_state import (
@@ -57,7 +60,6 @@ from lms_desktop.views.widgets.common import (
     hbox,
     icon_button,
     label,
-    list_row,
     restyle,
     set_visible,
     shortcut,
@@ -66,7 +68,6 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path
 from lms_desktop.views.widgets.fields import Composer
-from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.widgets.tasks import ReloadTimer
@@ -80,7 +81,7 @@ class TutorChatPage(Page):
     The route's `key` is the course and its `item` the assignment, if any.
     """
 
-    reload_on = Changes.TUTOR | Changes.MESSAGES | Changes.MATERIALS | Changes.ASSIGNMENTS
+    reload_on = Changes.TUTOR | Changes.MATERIALS | Changes.ASSIGNMENTS
     shortcut_help = (
         ("Enter", N_("Ask")),
         ("Shift+Enter", N_("New line")),
@@ -100,10 +101,11 @@ class TutorChatPage(Page):
         self._state: api.TutorState | None = None
         self._setting: TutorPolicyRow | None = None
         self._cards: dict[int, ExchangeCard] = {}
-        self._answers: tuple[PublishedAnswer, ...] = ()
+        self._check_cards: dict[int, CheckCard] = {}
         self._history: tuple[Conversation, ...] = ()
         self._is_student = context.session.person.role == Role.STUDENT
         self._subtitle = ElidedLabel("", "muted")
+        self._suggested_when_ready: bool | None = None  # None until suggestions have been requested
         self._is_queued = False  # the typed question is sent when the current answer ends
         self._status = Banner()
         self._notice = Banner("", "warning")
@@ -137,6 +139,9 @@ class TutorChatPage(Page):
         self._poll_timer.start()
         self._records_debouncer = ReloadTimer(
             self, self.tasks, "records", self._refresh_record_answers, RELOAD_DELAY_MS
+        )
+        self._checks_debouncer = ReloadTimer(
+            self, self.tasks, "checks", self._refresh_checks, RELOAD_DELAY_MS
         )
         key = (self._course, self._assignment)
         self._chat = context.tutor_chats.get(key) or TutorChat(context.session, *key)
@@ -198,11 +203,6 @@ class TutorChatPage(Page):
         )
 
     def _build_footer(self) -> None:
-        self._similar = vbox(gap=0)
-        self._similar_box = wrap_layout(
-            vbox(label(_("Already answered for the class"), "small"), self._similar, gap=2)
-        )
-        self._similar_box.hide()
         self.composer = Composer(
             "ask.question",
             _("Your question about this course")
@@ -226,7 +226,7 @@ class TutorChatPage(Page):
         self.composer.setAccessibleDescription(self.privacy_note.text())
         self.composer.sent.connect(self.ask)
         self.composer.edited.connect(lambda: self._set_queued(False))
-        self.composer.edited.connect(self._on_edit)
+        self.composer.edited.connect(self._update_controls)
         self._queued_note = ElidedLabel(_("Your question will be sent after this answer."), "small")
         self._queued_note.hide()
         self._count = label("", "small")
@@ -249,7 +249,6 @@ class TutorChatPage(Page):
         input_row = hbox(actions, self.composer, self._ask_button, gap=6, margins=(0, 0, 4, 0), stretch=1)
         self._footer = wrap_layout(
             vbox(
-                self._similar_box,
                 self.attachment,
                 hbox(self._autosave.notice, None, self._queued_note, self._count, margins=(40, 0, 0, 0)),
                 input_row,
@@ -278,7 +277,6 @@ class TutorChatPage(Page):
         self._history = await conversations_api.list_own_conversations(
             self.session, course=self._course, assignment=self._assignment
         )
-        self._answers = await threads_api.list_class_answers(self.session, course=self._course)
         setting = await settings_api.get_effective_setting(
             self.session, course=self._course, assignment=self._assignment
         )
@@ -290,12 +288,11 @@ class TutorChatPage(Page):
             name, attachment = api.question_autosave_names(self._course, self._assignment)
             self._autosave.open(name, restore=not self._chat.is_running)
             self.attachment.autosave.open(attachment)
+            self._refresh_checks()
             self.composer.setFocus()
-        if self._is_course_wide and not self._chat.states:
-            self.tasks.start(self._load_suggestions(), key="suggestions")
 
-    async def _load_suggestions(self) -> None:
-        suggestions = await suggest_questions(self.session, course=self._course)
+    async def _load_suggestions(self, *, asks_tutor: bool) -> None:
+        suggestions = await suggest_questions(self.session, course=self._course, asks_tutor=asks_tutor)
         self._empty.show_suggestions(suggestions, self._ask_suggestion)
 
     def _ask_suggestion(self, suggestion: Suggestion) -> None:
@@ -303,8 +300,12 @@ class TutorChatPage(Page):
         self.composer.setFocus()
 
     def on_changes(self, changes: ChangeSet) -> None:
-        """Also refresh the answers that came from the school's records."""
+        """Also refresh the checks, the suggestions and the answers that came from the school's records."""
         super().on_changes(changes)
+        if changes.areas & (Changes.MATERIALS | Changes.ASSIGNMENTS | Changes.QUIZZES):
+            self._checks_debouncer.schedule()
+        if changes.areas & Changes.MATERIALS:
+            self._suggested_when_ready = None
         if changes.areas & (Changes.SUBMISSIONS | Changes.GRADES):
             self._records_debouncer.schedule()
 
@@ -312,7 +313,12 @@ class TutorChatPage(Page):
         self.tasks.start(self._chat.refresh_record_answers(), key="records")
 
     async def _load_state(self) -> None:
-        self.show_tutor_state(await api.get_tutor_state(self.session, course=self._course))
+        state = await api.get_tutor_state(self.session, course=self._course)
+        self.show_tutor_state(state)
+        is_ready = state.state == "ready"
+        if self._is_course_wide and not self._chat.states and self._suggested_when_ready != is_ready:
+            self._suggested_when_ready = is_ready
+            self.tasks.start(self._load_suggestions(asks_tutor=is_ready), key="suggestions")
 
     def show_tutor_state(self, state: api.TutorState) -> None:
         """Say so if the tutor is unavailable or not ready."""
@@ -390,6 +396,7 @@ class TutorChatPage(Page):
         self._show_help(False)
         chat.changed.connect(self._on_change)
         self._cards.clear()
+        self._check_cards.clear()
         clear_layout(self._exchanges)
         for index in range(len(chat.states)):
             self._on_change(index)
@@ -431,6 +438,9 @@ class TutorChatPage(Page):
         card = ExchangeCard(f"ask.exchange.{index + 1}", actions, self.context.zone)
         self._cards[index] = card
         self._exchanges.addWidget(card)
+        self._drop_unopened_checks(before=index)
+        if index in self._chat.checks:
+            self._show_check(index)
         self._show_help(False)
         return card
 
@@ -467,6 +477,7 @@ class TutorChatPage(Page):
         self.tasks.start(self._load_state(), key="state")  # the queue is now shorter
         if state.exchange is not None:
             self._autosave.finish_send()
+        self._offer_check(len(self._chat.states) - 1)
         was_queued = self._is_queued
         self._set_queued(False)
         if was_queued and state.failure in ("", "cancelled"):  # otherwise she may want to try again first
@@ -596,6 +607,61 @@ class TutorChatPage(Page):
         self.tasks.start(self._chat.recheck_safety(), key="recheck")
         self.composer.setFocus()
 
+    # Check yourself
+
+    def _offer_check(self, index: int) -> None:
+        topic = Topic.of(self._chat.states[index])
+        if topic is None:
+            self._drop_unopened_checks(before=index + 1)  # the safety message may have come after the answer
+        elif index not in self._chat.checks and not self._is_queued:
+            self.tasks.start(self._find_check(self._chat, index, topic), key="check")
+
+    async def _find_check(self, chat: TutorChat, index: int, topic: Topic) -> None:
+        check = SelfCheck(self.session, self._course, topic)
+        asked = {question_text(other.question) for other in chat.checks.values() if other.question}
+        with suppress(ClientError):  # nobody asked for this, and Practice reports the same problems
+            await check.choose_question(asked)
+        if chat is self._chat and index == len(chat.states) - 1 and Topic.of(chat.states[index]):
+            chat.checks[index] = check
+            self._show_check(index)
+
+    def _show_check(self, index: int) -> None:
+        check = self._chat.checks[index]
+        card = CheckCard(f"ask.exchange.{index + 1}.check", check, self.open_source)
+        card.advanced.connect(partial(self._on_check_advanced, check))
+        self._check_cards[index] = card
+        self._cards[index].follow_up.addWidget(card)
+
+    def _on_check_advanced(self, check: SelfCheck, current: QWidget) -> None:
+        self._scroll.anchor_to(current)
+        if check.is_finished:
+            self.composer.setFocus()
+            self._send_results()
+
+    def _drop_unopened_checks(self, *, before: int) -> None:
+        """Withdraw the offers below earlier answers, so that their questions can be offered again."""
+        for index, check in list(self._chat.checks.items()):
+            if index < before and not check.is_open:
+                del self._chat.checks[index]
+                if self._check_cards.pop(index, None) is not None:
+                    clear_layout(self._cards[index].follow_up)
+
+    def _refresh_checks(self) -> None:
+        self.tasks.start(self._update_checks(), key="checks")
+
+    async def _update_checks(self) -> None:
+        for card in list(self._check_cards.values()):
+            is_pending = card.check.question is not None and not card.check.is_finished
+            if is_pending and await card.check.update() and isValid(card):
+                card.show_check()
+
+    def on_leave(self) -> None:
+        if self._chat.checks:
+            self._send_results()
+
+    def _send_results(self) -> None:
+        self.context.run_in_background(send_results(self.session))
+
     # Citations, escalation and export
 
     def open_source(self, source: Source) -> None:
@@ -629,25 +695,6 @@ class TutorChatPage(Page):
     def _clear_composer(self) -> None:
         self.composer.clear()
         self._autosave.finish_send()
-
-    def _on_edit(self) -> None:
-        self._update_controls()
-        matches = find_similar_answers(self.composer.trimmed_text, self._answers)
-        clear_layout(self._similar)
-        for answer in matches:
-            self._similar.addWidget(
-                list_row(
-                    f"ask.similar.{answer.answer}",
-                    answer.title,
-                    " ".join(replace_tex(answer.text).split()),
-                    leading=IconLabel("check-circle", "success", 18),
-                    accessible_name=_("Answered for the class: {title}").format(title=answer.title),
-                    on_click=lambda answer=answer: self.context.navigate(
-                        Route("questions", 0, _("Messages"), answer.answer)
-                    ),
-                )
-            )
-        self._similar_box.setVisible(bool(matches))
 
     def _save_as(self, suffix: str) -> None:
         chat = self._chat.as_conversation()

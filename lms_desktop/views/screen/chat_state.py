@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from PySide6.QtCore import QObject, Signal
 
 from lms_desktop.client.session import Session
@@ -10,6 +12,9 @@ from lms_desktop.client.tutor.chat import (
     Chat,
 )
 from lms_desktop.i18n import _, ngettext
+
+if TYPE_CHECKING:
+    from lms_desktop.client.tutor.self_check import SelfCheck
 
 STATUS_POLL_MS = 2_000  # while the tutor is not ready
 READY_STATUS_POLL_MS = 10_000
@@ -40,10 +45,15 @@ class _ChatSignals(QObject):
 
 
 class TutorChat(Chat):
-    """A chat that reports its changes through the Qt signal `changed`."""
+    """A chat that reports its changes through the Qt signal `changed`.
+
+    Attributes:
+        checks: The **Check yourself** below an answer, by the answer's index in `states`.
+    """
 
     def __init__(self, session: Session, course: int, assignment: int | None) -> None:
         super().__init__(session, course, assignment)
+        self.checks: dict[int, SelfCheck] = {}
         self._signals = _ChatSignals()
         self.changed = self._signals.changed
         self.on_change = self.changed.emit

@@ -1,6 +1,7 @@
 """The tutor: conversations with citations, and the safety message."""
 
 import asyncio
+import dataclasses
 from collections.abc import Coroutine
 from dataclasses import dataclass, field
 from functools import lru_cache, partial
@@ -9,7 +10,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from lms_desktop.client.courses.course import get_assignment, get_course, list_courses
-from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.chat import (
@@ -29,10 +30,11 @@ from lms_desktop.client.tutor.exchanges import (
     AnswerStatus,
     tabulate_lines,
 )
+from lms_desktop.client.tutor.quotes import SplitQuote
 from lms_desktop.client.tutor.record_answers import LinkTarget, RecordAnswer
 from lms_desktop.client.tutor.safety import get_safety_message
-from lms_desktop.client.tutor.study import list_study_materials
-from lms_desktop.client.tutor.tutor import CHECK_WORK, StudyKind, StudyTask, check_question
+from lms_desktop.client.tutor.study import list_study_materials, suggest_questions
+from lms_desktop.client.tutor.tutor import CHECK_WORK, StudyKind, StudyTask, check_question, get_tutor_state
 from lms_desktop.client.tutor.tutor_settings import describe_restriction, get_effective_setting
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.tutor import REVIEW_QUESTIONS_PER_ANSWER, RelevanceReason
@@ -49,6 +51,7 @@ from lms_desktop.web.elements import (
     disclosure,
     empty,
     h,
+    icon,
     joined,
     link,
     link_button,
@@ -62,6 +65,9 @@ from lms_desktop.web.screens.courses import course_row
 from lms_desktop.web.screens.sources import source_card
 
 _CACHED_EXCHANGES: Final = 100
+# A longer question would push its answer off a phone's screen.
+_LONG_QUESTION_CHARS: Final = 200
+_LONG_QUESTION_LINES: Final = 4
 
 
 @dataclass
@@ -113,33 +119,83 @@ async def show(app: App, course: int = 0, assignment: int = 0) -> Element:
     text = await app.load_autosave(f"ask/{topic}")
     on_input = call("tutor.save_question", topic=topic)
     question = text_field(
-        _("Your question"), "text", f"ask/{topic}", text, input=on_input, required=True, enterkeyhint="send"
+        _("Your question"),
+        "text",
+        f"ask/{topic}",
+        text,
+        input=on_input,
+        required=True,
+        enterkeyhint="send",
+        placeholder=_("Your question"),
+        rows=1,
     )
+    restart = call("tutor.restart", topic=topic)
     return screen(
         _("Tutor"),
-        h(
-            "div.actions",
-            button(_("New conversation"), call("tutor.restart", topic=topic), "plus"),
-            link_button(_("History"), link("conversations", course), "history"),
-            link_button(_("Summary"), link("summary", topic)),
-            link_button(_("Practice"), link("practice", topic)),
-        ),
         part("tutor.transcript", "tutor", topic=topic),
+        not assignment and part("tutor.suggest", "tutor", topic=topic),
         banner(describe_restriction(setting, session.zone), "warning"),
         part("tutor.check_typed_text", "question", topic=topic, message=get_safety_message(session)),
         h(
-            "form.composer",
-            question,
-            h("button.button.primary", _("Ask")),
-            action=call("tutor.ask", topic=topic),
+            "div.actions.study",
+            link_button(_("Summary"), link("summary", topic), kind="quiet"),
+            link_button(_("Practice"), link("practice", topic), kind="quiet"),
+            button(_("Check my work"), call("tutor.check_work", topic=topic), kind="quiet"),
         ),
-        h("div.actions", button(_("Check my work"), call("tutor.check_work", topic=topic))),
-        h("p.muted", _("Course staff can read your conversations with the tutor.")),
-        disclosure(_("Unsafe or in crisis? Get help"), _help(get_safety_message(session), topic, "")),
+        h(
+            "div.pinned.ask",
+            h(
+                "form.composer",
+                question,
+                h("button.button.primary", _("Ask")),
+                action=call("tutor.ask", topic=topic),
+            ),
+            h("p.muted", _("Course staff can read your conversations with the tutor.")),
+            disclosure(_("Unsafe or in crisis? Get help"), _help(get_safety_message(session), topic, "")),
+        ),
+        tools=(
+            h("button.icon-button", _tool("edit", _("New conversation")), type="button", action=restart),
+            h("a.icon-button", _tool("history", _("History")), href=link("conversations", course)),
+        ),
         subtitle=subject.content.title,
         back=link("tutor"),
         course=course,
     )
+
+
+def _tool(symbol: str, name: str) -> Content:
+    return icon(symbol), h("span.unseen", name)
+
+
+async def suggest(app: App, *, topic: str) -> Element | None:
+    """List questions about the current week, until the conversation has begun."""
+    chat = _chats(app).by_topic[topic]
+    if chat.states:
+        return None
+    session = await app.session()
+    try:
+        is_ready = (await get_tutor_state(session, course=chat.course)).state == "ready"
+        suggestions = await suggest_questions(session, course=chat.course, asks_tutor=is_ready)
+    except ClientError:  # the student can still type, and is told of any problem when she asks
+        return None
+    if chat.states:  # a question was asked meanwhile
+        return None
+    entries = []
+    for text, study in suggestions.questions:
+        action = (
+            _study_action(topic, study, text)
+            if study
+            else call("tutor.ask_suggested", topic=topic, text=text)
+        )
+        label = h("span.label", text, dir="auto")
+        entries.append(h("li", h("button.row", label, icon("send"), type="button", action=action)))
+    return rows(suggestions.section or _("Suggested questions"), entries)
+
+
+async def ask_suggested(app: App, *, topic: str, text: str) -> Effect:
+    """Send a suggested question. Whatever has been typed stays in its field."""
+    await _start(app, (await _idle_chat(app, topic)).ask(text))
+    return Effect()
 
 
 async def save_question(app: App, *, topic: str, text: str) -> None:
@@ -211,7 +267,7 @@ def _study_title(kind: StudyKind) -> str:
     return _("Summary") if kind is StudyKind.SUMMARY else _("Practice")
 
 
-def _study_action(topic: str, task: StudyTask) -> dict[str, object]:
+def _study_action(topic: str, task: StudyTask, text: str = "") -> dict[str, object]:
     return call(
         "tutor.request_study",
         topic=topic,
@@ -219,14 +275,17 @@ def _study_action(topic: str, task: StudyTask) -> dict[str, object]:
         document=task.document,
         file=task.file,
         offset=task.offset,
+        text=text or _study_title(task.kind),
     )
 
 
-async def request_study(app: App, *, topic: str, kind: str, document: str, file: str, offset: str) -> Effect:
-    """Send a `StudyTask`. The message's text is only its label, in the student's language."""
+async def request_study(
+    app: App, *, topic: str, kind: str, document: str, file: str, offset: str, text: str
+) -> Effect:
+    """Send a `StudyTask`. `text` is only its label, in the student's language."""
     task = StudyTask(StudyKind[kind], int(document), int(file), int(offset))
     chat = await _idle_chat(app, topic)
-    await _start(app, chat.ask(_study_title(task.kind), study=task))
+    await _start(app, chat.ask(text, study=task))
     return Effect(go=link("tutor", topic))
 
 
@@ -282,17 +341,19 @@ def render_exchange(state: ExchangeState, course: int, topic: str, index: int) -
         )
     unsaved = state.save_error and _("This answer could not be saved: {error}").format(error=state.save_error)
     ending = state.problem or state.failure_message or _("The answer is complete")
+    is_long = len(state.question) > _LONG_QUESTION_CHARS or state.question.count("\n") > _LONG_QUESTION_LINES
+    reveals_answer = state.is_running and is_long and not state.help_text
     return h(
         "article.exchange",
         state.help_text and _help(state.help_text, topic, state.question),
         h("h2.question.verbatim", state.question or "…", dir="auto"),
         state.attached_text and disclosure(_("Attached work"), h("p.verbatim", state.attached_text)),
-        not state.hides_refusal and _answer(state, course),
+        h("div.stack", not state.hides_refusal and _answer(state, course), data_reveal=reveals_answer),
         banner(state.problem or state.failure_message or unsaved, "warning"),
         h("p.muted" if state.is_running else "p.unseen", progress_text(state) or ending, data_announce=True),
         state.is_deferred and h("p.muted", _(DEFERRED_MESSAGE)),
         h("div.actions", actions),
-        data_reveal=state.is_running,
+        data_reveal=state.is_running and not reveals_answer,
     )
 
 
@@ -329,7 +390,9 @@ def _answer(state: ExchangeState, course: int) -> Content:
         return _records(state.exchange.records), _quotes(state, course)
     if state.reason_code == RelevanceReason.PRACTICE:
         return _review_questions(state, course)
-    introduction = [h("p.muted", relevance_label(state)), h("p", state.reason)]
+    introduction = [
+        h(tag, text) for tag, text in (("p.muted", relevance_label(state)), ("p", state.reason)) if text
+    ]
     if state.exchange and state.exchange.checked_lines:
         introduction.append(render_message(tabulate_lines(state.exchange.checked_lines)))
     if state.nearest and state.status is not AnswerStatus.ANSWERED:
@@ -337,19 +400,40 @@ def _answer(state: ExchangeState, course: int) -> Content:
     quotes = _quotes(state, course)
     if state.is_withheld:
         return introduction, quotes, h("p.muted", _(WITHHELD_MESSAGE))
-    if state.generated_text and state.is_supported:
+    if state.leads_with_generated_text:
         return introduction, _generated(state, _("Generated answer")), quotes
     return introduction, quotes, state.generated_text and _generated(state, _(UNCONFIRMED_TITLE))
 
 
 def _quotes(state: ExchangeState, course: int) -> Content:
     sources = () if state.reason_code in OFFER_REASONS else state.sources
-    cards = [source_card(source, number, course) for number, source in enumerate(sources, 1)]
-    if (more := len(cards) - 1) > 0 and state.reason_code not in SEQUENCE_REASONS:
+    is_sequence = state.reason_code in SEQUENCE_REASONS and len(sources) > 1
+    cards: list[Content] = [
+        source_card(source, number if is_sequence else 0, course) for number, source in enumerate(sources, 1)
+    ]
+    if (split := state.split_quote) is not None:
+        cards[0] = _split_source(state, split, course)
+    if (more := len(cards) - 1) > 0 and not is_sequence:
         cards[1:] = [
             disclosure(ngettext("{n} more source", "{n} more sources", more).format(n=more), cards[1:])
         ]
-    return bool(cards) and (h("h3", state.sources_title), cards)
+    return bool(cards) and h("section.card.answer", h("h3", state.sources_title), cards)
+
+
+def _split_source(state: ExchangeState, split: SplitQuote, course: int) -> Content:
+    """Show the best sentence in large type, unless generated text leads, and fold the rest of its passage."""
+    source = state.sources[0]
+    lead = None
+    if state.leads_with_generated_text:
+        preview = split.lead
+        is_complete = not split.preview
+    else:
+        lead = h("div.lead", render_message(split.lead))
+        preview = split.preview
+        is_complete = split.is_complete
+    shortened = dataclasses.replace(source, quote=preview, emphasis=None)
+    whole = not is_complete and disclosure(_("Whole passage"), source_card(source, 0, course))
+    return lead, source_card(shortened, 0, course), whole
 
 
 def _review_questions(state: ExchangeState, course: int) -> Content:
@@ -376,7 +460,8 @@ def _generated(state: ExchangeState, title: str) -> Element:
             count,
         ).format(n=count)
     notice = h("p.muted", _("Generated by AI. It may be wrong, so check the sources."))
-    return card("", h("h3", title), text, banner(warning, "warning"), notice)
+    body = h("div.lead" if state.is_supported else "div", text)
+    return h("section.card.answer", h("h3", title), body, banner(warning, "warning"), notice)
 
 
 def _records(answer: RecordAnswer) -> Element:

@@ -4,20 +4,22 @@ import asyncio
 import json
 from collections.abc import Callable
 from dataclasses import dataclass
+from dataclasses import replace as replace_fields
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 from PySide6.QtCore import QPoint
 from PySide6.QtWidgets import QRadioButton
 
-from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.items import PracticeHint, QuizItem
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, build_quiz
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses import drafts, materials
-from lms_desktop.client.courses.sources import list_documents, open_document
+from lms_desktop.client.courses.sources import Source, list_documents, open_document
 from lms_desktop.client.errors import InvalidFileError, NodeRequestError
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
@@ -27,8 +29,12 @@ from lms_desktop.client.quizzes.publishing import edit_quiz_settings, load_quiz,
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.client.tutor import conversations, tutor
-from lms_desktop.client.tutor.chat import ExchangeState
-from lms_desktop.client.tutor.practice import SelfMarkedQuestion
+from lms_desktop.client.tutor.chat import ExchangePhase, ExchangeState
+from lms_desktop.client.tutor.exchanges import AnswerStatus
+from lms_desktop.client.tutor.practice import QuizQuestion, SelfMarkedQuestion
+from lms_desktop.client.tutor.practice_results import load_histories
+from lms_desktop.client.tutor.reviews import load_own_skills
+from lms_desktop.client.tutor.self_check import SelfCheck, Topic
 from lms_desktop.demo.language_model import share_model
 from lms_desktop.demo.school import DemoSchool, due_in_days
 from lms_desktop.demo.tutoring import host_tutor
@@ -41,6 +47,7 @@ from lms_desktop.tutor.llm.remote import EndpointConfig, activate_endpoint
 from lms_desktop.views.screen.page import Route
 from tests.support.courses.course_items import add_material, archive_assignment, archive_material
 from tests.support.tutor.model_server import DONE, stub_server
+from tests.support.tutor.practice_quizzes import publish_items
 from tests.tutor.languages import HINDI_LINE, legacy_font_pdf
 from tests.tutor.scripted_gguf import write_scripted_gguf
 from tests.views.accessibility import find_label_problems
@@ -178,6 +185,130 @@ def test_explain_asks_for_the_answer_that_the_model_could_not_give(
     assert explained.exchange is not None
     assert explained.exchange.is_explanation
     assert prompts[2] == prompts[0]
+
+
+HEAT = QuizItem(
+    "What happens to an enzyme that is too hot?",
+    SingleChoice((WeightedAnswer("It loses its shape", FULL_CREDIT), WeightedAnswer("It grows")), False),
+    hints=(PracticeHint("Think of a fried egg."), PracticeHint("The substrate no longer fits.")),
+    skills=("Enzymes",),
+)
+WHY_HOT = "Why does an enzyme stop working when it is too hot?"
+CHECK = "ask.exchange.1.check"
+
+
+def reply_to_check(actor: Actor, option: int) -> None:
+    [radio for radio in actor.page.findChildren(QRadioButton) if radio.isVisible()][option].click()
+    actor.press(f"{CHECK}.check")
+
+
+def test_student_fails_a_check_gets_a_hint_and_passes(
+    biology: Biology, open_app: OpenApp, run: Runner
+) -> None:
+    unrelated = replace(HEAT, text="What does a volcano release?", skills=("Volcanoes",))
+    run(publish_items(biology.instructor, biology.course, "Warm-up", (unrelated, HEAT)))
+    run(biology.start_tutor(None), timeout_s=TIMEOUT_S)
+    mia = open_app("A").sign_in("mia")
+    visit(mia, Route("ask", biology.course))
+    say(mia, WHY_HOT)
+    mia.press(f"{CHECK}.open")
+    assert mia.find(f"{CHECK}.item.text").plain_text() == HEAT.text
+
+    reply_to_check(mia, 1)
+    assert "Incorrect. Try again." in mia.visible_text()
+    assert mia.find(f"{CHECK}.hint.1.text").plain_text() == "Think of a fried egg."
+    assert find_label_problems(mia.window) == []
+    visit(mia, Route("grades"))
+    visit(mia, Route("ask", biology.course))
+    mia.press(f"{CHECK}.next_hint")
+    mia.find(f"{CHECK}.hint.2.text")
+    reply_to_check(mia, 0)
+    assert "Correct" in mia.visible_text().splitlines()
+
+    (result,) = run(load_histories(biology.instructor, biology.course))[biology.student.person.number].results
+    assert (result.skill, result.is_correct) == ("Enzymes", False), "only the first try counts"
+    assert [skill.skill for skill in run(load_own_skills(biology.student, biology.course)).skills] == [
+        "Enzymes"
+    ]
+
+    say(mia, "What does the substrate of an enzyme fit into?")
+    mia.press("ask.exchange.2.check.open")
+    assert "Where does the substrate fit" in mia.find("ask.exchange.2.check.question").plain_text()
+    mia.type("ask.exchange.2.check.answer", "The active site")
+    mia.press("ask.exchange.2.check.check")
+    assert "fits into its active site" in mia.find("ask.exchange.2.check.passage").accessibleName()
+    mia.press("ask.exchange.2.check.right")
+    mia.wait_for_text("You marked your answer as right.")
+    assert mia.find("ask.exchange.2.check.answer").toPlainText() == "The active site"
+
+
+def test_a_withdrawn_question_leaves_the_conversation(
+    biology: Biology, open_app: OpenApp, run: Runner
+) -> None:
+    quiz = run(publish_items(biology.instructor, biology.course, "Warm-up", (HEAT,)))
+    run(biology.start_tutor(None), timeout_s=TIMEOUT_S)
+    mia = open_app("A").sign_in("mia")
+    visit(mia, Route("ask", biology.course))
+    say(mia, WHY_HOT)
+    mia.press(f"{CHECK}.open")
+    run(archive_assignment(biology.instructor, assignment=quiz))
+    mia.wait_for_text("This question is no longer available.")
+
+
+def test_a_check_never_asks_a_graded_or_unreleased_question(biology: Biology, run: Runner) -> None:
+    omar = biology.instructor
+    course = biology.course
+    source = Source(1, 0, PAGES["Enzyme conditions"])
+    state = ExchangeState(WHY_HOT, phase=ExchangePhase.ENDED, status=AnswerStatus.ANSWERED, sources=(source,))
+    topic = Topic.of(replace_fields(state, reason_code="on_topic"))
+    assert topic is not None
+
+    def find_check(*asked: str) -> SelfCheck:
+        check = SelfCheck(biology.student, course, topic)
+        run(check.choose_question(asked), timeout_s=TIMEOUT_S)
+        return check
+
+    run(biology.start_tutor(None), timeout_s=TIMEOUT_S)
+    graded = replace(HEAT, text="Why does a hot enzyme stop working?")
+    run(publish_items(omar, course, "Test", (graded,), QuizSettings()))
+    run(publish_items(omar, course, "Exam", (graded,), QuizSettings(exam_mode=True)))
+    run(publish_items(omar, course, "Next week", (HEAT,), opens=due_in_days(1, "17:00")))
+    run(publish_items(omar, course, "Shared", (graded,)))
+    assert not isinstance(find_check().question, QuizQuestion)
+
+    run(publish_items(omar, course, "Warm-up", (HEAT,)))
+    check = find_check()
+    assert isinstance(check.question, QuizQuestion)
+    assert check.question.quiz.title == "Warm-up"
+    assert not isinstance(find_check(HEAT.text).question, QuizQuestion), "it was asked already"
+
+    run(publish_items(omar, course, "Second test", (HEAT,), QuizSettings()))
+    assert run(check.update())
+    assert check.question is None
+
+
+def test_the_empty_page_suggests_questions_about_the_current_week(
+    biology: Biology, open_app: OpenApp, run: Runner
+) -> None:
+    omar = biology.instructor
+    course = biology.course
+    text = "## Osmosis\n\nWater crosses a membrane by osmosis. A cell needs no energy for osmosis."
+    run(materials.add_section(omar, course=course, title="Week 3"))
+    run(add_material(omar, course=course, content=Material("Water in cells", text=text)))
+    run(publish_items(omar, course, "Warm-up", (HEAT,)))
+    run(materials.add_section(omar, course=course, title="Week 4"))
+    run(add_material(omar, course=course, content=Material("Genes", text="A gene is a piece of DNA.")))
+    run(biology.start_tutor(None), timeout_s=TIMEOUT_S)
+    mia = open_app("A").sign_in("mia")
+    visit(mia, Route("ask", course))
+    mia.wait_for_text("Can you explain osmosis?")
+    assert list(filter(None, mia.visible_text(mia.page._empty.suggestions).splitlines())) == [
+        "Week 3",
+        "Can you explain osmosis?",
+        "Give me the main points of “Water in cells”",
+    ]
+    mia.press("ask.suggestion.1")
+    assert answer(mia, 1).question == "Can you explain osmosis?"
 
 
 def choose(actor: Actor, option: int) -> None:

@@ -397,14 +397,6 @@ def test_declined_question_is_escalated_with_citations(mia: Actor, open_app) -> 
     assert [page.page for page in thread.posts[0].pages] == [3]
 
 
-def test_similar_shared_answers_are_suggested_while_typing(mia: Actor) -> None:
-    mia.page._answers = (sample_conversations.class_answer(),)
-    mia.page.composer.setPlainText("may my list hold the same number twice?")
-    mia.find("ask.similar.41")
-    mia.page.composer.setPlainText("what is a reef?")
-    assert not mia.page._similar_box.isVisible()
-
-
 def test_confirming_borderline_question_resends_it(mia: Actor) -> None:
     started: list[tuple[str, bool]] = []
     mia.page._start = lambda text, attached_work, confirmed=False: started.append((text, confirmed))
