@@ -34,7 +34,7 @@ class _CardReadersDialog(Dialog):
         hint = _(
             "You cannot open the existing report cards yourself, so the school's recovery kit is needed."
         )
-        self._key_field = form_field(_("Key from the &recovery kit"), self.key, hint)
+        self._key_field = form_field(_("Key from the recovery kit"), self.key, hint)
         self._key_field.hide()
         self.add_pinned(self._key_field)
         self.submit_button.setEnabled(False)

@@ -41,7 +41,7 @@ class BackupTrialDialog(Dialog):
             "The backup is restored into a temporary folder, which is then deleted. The school and the "
             "backup are not changed."
         )
-        self.add(label(text, wrap=True), form_field(_("Key from the &recovery kit"), self._key))
+        self.add(label(text, wrap=True), form_field(_("Key from the recovery kit"), self._key))
         self.add_status(self._result, self._problems)
         self.finished.connect(self._on_finished)
 

@@ -137,7 +137,7 @@ class NewKitDialog(Dialog):
             "courses. Until they have, a course opens only with their passphrase or the old kit."
         )
         hint = _("Leave this empty if the kit is lost.")
-        self.add(label(text, wrap=True), form_field(_("Key from the old &recovery kit"), self._old_key, hint))
+        self.add(label(text, wrap=True), form_field(_("Key from the old recovery kit"), self._old_key, hint))
         self.on_submit = self._replace
 
     async def _replace(self) -> None:
@@ -182,7 +182,7 @@ class RegisterKitDialog(Dialog):
             "Whoever has it can take over the school, so register it only if every copy is locked away. All "
             "staff are told when it is registered or appoints someone."
         )
-        self.add(label(text, wrap=True), form_field(_("Key from the &recovery kit"), self._key))
+        self.add(label(text, wrap=True), form_field(_("Key from the recovery kit"), self._key))
         self.on_submit = self._register
 
     async def _register(self) -> None:

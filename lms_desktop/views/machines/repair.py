@@ -82,7 +82,7 @@ class RepairDialog(Dialog):
         )
         layout = vbox(
             label(instructions, wrap=True),
-            form_field(_("Key from the &recovery kit"), self.key, _("Backups need it.")),
+            form_field(_("Key from the recovery kit"), self.key, _("Backups need it.")),
             label(administrator_hint, wrap=True),
             hbox(
                 form_field(_("Administrator &username"), self.username),

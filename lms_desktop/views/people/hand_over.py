@@ -43,7 +43,7 @@ class HandOverDialog(Dialog):
         self._progress = Banner()
         self._key = RecoveryKeyEdit("hand_over.key")
         hint = _("The school's recovery kit is needed for courses that you cannot open yourself.")
-        self._key_field = form_field(_("Key from the &recovery kit"), self._key, hint)
+        self._key_field = form_field(_("Key from the recovery kit"), self._key, hint)
         self._key_field.hide()
         self._earlier_key = RecoveryKeyEdit("hand_over.earlier_key")
         hint = _("Optional. It is needed for courses that were not confirmed for the new kit.")

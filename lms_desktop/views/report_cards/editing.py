@@ -78,7 +78,7 @@ class TermContent(QWidget):
         if page.session.person.role is Role.ADMINISTRATOR:
             message = _("Term grades and report cards need the dates of your terms.")
             action = button(
-                _("Set up &terms"),
+                _("Set up terms"),
                 "terms.set_up",
                 kind="primary",
                 on_click=lambda: page.tasks.start(open_calendar(page, page.context), key="calendar"),

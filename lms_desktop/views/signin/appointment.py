@@ -40,7 +40,7 @@ class AppointmentDialog(Dialog):
             "To see the grades in a former colleague's courses afterwards, open that person's menu on the "
             "People page and choose “Hand over courses”."
         )
-        key_field = form_field(_("Key from the &recovery kit"), self._key)
+        key_field = form_field(_("Key from the recovery kit"), self._key)
         self.add(
             label(text, wrap=True),
             key_field,
