@@ -14,13 +14,14 @@ from lms_desktop.views.people.hand_over import HandOverDialog
 from lms_desktop.views.people.resets import ResetPassphrasesDialog
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import Banner, button, hbox
+from lms_desktop.views.widgets.notice_area import critical
 
 
 def build_access_notices(page: Page, access: AccessOverview, reload: Callable[[], None]) -> list[Banner]:
     """Return a banner for each problem, with the button that solves it. `reload` renews `access`."""
     banners = []
     if access.was_restored:
-        banners.append(_restore_banner(page, reload))
+        banners.append(critical(_restore_banner(page, reload)))
     if access.without_holder:
         text = ngettext(
             "No instructor can open {n} course: {titles}. Hand it over with the recovery kit.",
