@@ -46,7 +46,7 @@ OTHER_TABLES = {
     "About a class and its staff": "tutor_group_history class_pages records_keeper keeper_roles",
     "About a course": """
         courses groups staff revisions assignments unpublished_assignments materials sections plan
-        draft_sources
+        assignment_switches draft_sources
         drafts images announcements class_answers late_defaults regrade_windows withdrawn_items quiz_changes
         lesson_ends revealed_topics tutor_settings current_tutor_settings course_pauses first_rosters""",
     "About the school and its computers": """

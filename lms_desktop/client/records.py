@@ -29,8 +29,10 @@ from lms_desktop.school.courses.courses import list_groups, list_key_generations
 from lms_desktop.school.courses.drafts import DraftContent, list_drafts
 from lms_desktop.school.grading.comment_bank import BankComment
 from lms_desktop.school.people.people import Role
+from lms_desktop.school.record_history import list_latest_versions
 from lms_desktop.school.records import (
     MAX_RECORDS_PER_COMMAND,
+    NO_BASE,
     RECORD_TYPES,
     GroupItemKey,
     OwnRecordSave,
@@ -98,10 +100,12 @@ async def save_record(  # noqa: PLR0913
     """Save a new version of a record.
 
     Saves commit in order, except that one with a blob waits for its replication and can be overtaken.
-    A staff member's last edit wins even then, and even if it was made on another computer.
+    A staff member's last edit wins even then, and even if it was made on another computer. If the type
+    `names_base`, the course's instructors are offered any version that is replaced unseen.
 
     Args:
-        replaces: The version that the user edited. If another has superseded it, this one is flagged.
+        replaces: The version that the user edited. If another has superseded it, this one is flagged. By
+            default, the save's base is the version that this computer shows now.
         release: Let `student` read it at once.
         linked_blobs: Sizes in bytes by manifest. See `RecordSave`, as for `parts`.
         seal: Required for a report card, and only for one.
@@ -125,6 +129,8 @@ async def save_record(  # noqa: PLR0913
         await session.decryptor.require_current_app()
     else:
         await _require_known_format(session, type(content), address, [student])
+    if content.names_base():
+        parts = (await _name_bases(session, type(content), address, {student: replaces}))[student]
     links = linked_blobs or {}
     is_timed = session.person.role is not Role.STUDENT and not content.MERGED
     edited_at = await session.edit_time() if is_timed else None
@@ -192,13 +198,17 @@ async def save_student_edits(
 
     The records belong to no assignment and have no blobs. See `save_record` for `replaces`.
     """
+    column = RecordAddress(course, 0, 0, slot)
+    parts: dict[int, tuple[int, ...]] = {}
     for kind in set(map(type, contents.values())):
-        await _require_known_format(session, kind, RecordAddress(course, 0, 0, slot), list(contents))
+        await _require_known_format(session, kind, column, list(contents))
+        parts |= await _name_bases(session, kind, column, {each: replaces.get(each) for each in contents})
     staff = await session.decryptor.staff_recipients(course, list(contents))
     edited_at = await session.edit_time()
 
     def build(encrypt: Callable[[CommandRef], RecordSave], command_id: CommandRef) -> RecordSave:
-        return replace(encrypt(command_id), edited_at=edited_at)
+        save = encrypt(command_id)
+        return replace(save, edited_at=edited_at, parts=parts[save.address.student])
 
     writes = {}
     for student, content in contents.items():
@@ -210,6 +220,18 @@ async def save_student_edits(
             )
             writes[student] = BatchWrite(partial(build, encrypt), label, label)
     await send_rows(session, writes, errors)
+
+
+async def _name_bases(
+    session: Session, kind: type[RecordContent], address: RecordAddress, edited: Mapping[int, int | None]
+) -> dict[int, tuple[int, ...]]:
+    """Return the `RecordSave.parts` that name each student's `edited` version, or else the latest one."""
+    latest = {}
+    if not all(edited.values()):
+        course, assignment, _student, slot = address
+        rows = await session.query(list_latest_versions, kind.TYPE, course, assignment, slot, tuple(edited))
+        latest = {row.student: row.item for row in rows}
+    return {student: (item or latest.get(student, NO_BASE),) for student, item in edited.items()}
 
 
 async def _require_known_format(

@@ -16,6 +16,7 @@ class CopyLinks(RecordContent):
     """
 
     TYPE = "copy-links"
+    EDITABLE = False
     POLICY = RecordPolicy(
         label=N_("Links to copies in other courses"),
         changes=Changes.MATERIALS,

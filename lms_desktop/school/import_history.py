@@ -22,6 +22,7 @@ class ImportHistory(RecordContent):
     """
 
     TYPE = "import-history"
+    EDITABLE = False
     POLICY = RecordPolicy(N_("List of imported items"), Changes.MATERIALS, versions=1, audited=False)
     OUTLIVES_AUTHOR = True
 

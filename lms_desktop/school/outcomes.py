@@ -97,6 +97,7 @@ class Outcome(IntEnum):
     QUOTA_EXCEEDED = 99
     ASSIGNMENT_CLOSED = 100
     ASSIGNMENT_NOT_OPEN = 520
+    ASSIGNMENT_CHANGED = 529
     DATES_OUT_OF_ORDER = 521
     NOTHING_TO_SUBMIT = 250
     HAS_SUBMISSIONS = 600
@@ -396,6 +397,7 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.HAS_SCRIPTS: N_(
         "This has scripts or absences, so it must stay On paper. Remove them first, or duplicate it."
     ),
+    Outcome.ASSIGNMENT_CHANGED: N_("This assignment has changed meanwhile. Check it before you try again."),
     Outcome.ASSIGNMENT_NOT_OPEN: N_("This assignment is not open yet. Try again after its opening date."),
     Outcome.DATES_OUT_OF_ORDER: N_(
         "The opening date, the due date and the closing date must be in that order. Correct the dates."

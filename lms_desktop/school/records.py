@@ -98,6 +98,8 @@ MAX_RECORDS_PER_COMMAND = 300
 MAX_LINKED_BLOBS = 1_800
 MAX_RECORD_PARTS = 120
 MAX_SHARE_REQUIREMENTS = 2
+NO_BASE = 1
+"""The base of a record's first version. IDs are hashes, so no version has this one."""
 
 
 class Writers(Enum):
@@ -180,6 +182,13 @@ class RecordContent(ItemPlaintext):
     """Whether a student may restore such a record after a disaster recovery, even if it is not audited."""
     MERGED: ClassVar[bool] = False
     """Whether readers merge all of a record's versions, so that apps must not drop one for a newer one."""
+    EDITABLE: ClassVar[bool] = True
+    """Whether people edit the content, so that a replaced version is lost work. See `names_base`.
+
+    It is False if apps derive the content or write it only once, or if saves need a quorum and have `parts`.
+    """
+    SHOWS_RIVALS: ClassVar[bool] = False
+    """Whether the record's own screen reports a colleague's `RecordRow.conflicting` version."""
     APPEND_ONLY: ClassVar[bool] = False
     """Whether neither `RecordDelete` nor later saves remove a version."""
     OUTLIVES_COURSE: ClassVar[bool] = False
@@ -195,6 +204,16 @@ class RecordContent(ItemPlaintext):
             assert cls.TYPE not in RECORD_TYPES, f"duplicate record type {cls.TYPE}"
             RECORD_TYPES[cls.TYPE] = cls
             cls.SINCE = cls.POLICY.since
+
+    @classmethod
+    def names_base(cls) -> bool:
+        """Return whether staff edit and save the record whole, so that a save must name its base version.
+
+        The base is the save's only part, or `NO_BASE`. `record_history` finds the versions that were replaced
+        unseen (ADR 0122).
+        """
+        is_whole = not (cls.MERGED or cls.APPEND_ONLY)
+        return is_whole and cls.EDITABLE and cls.POLICY.writers is not Writers.STUDENT
 
     @classmethod
     def validate(cls, db: Database, command: "RecordSave", ctx: CommandContext) -> None:
@@ -290,7 +309,8 @@ class RecordSave(Command):
             first.
         embargo: The `embargo_id` of a draft's secret, under which ``disclosed_key`` is encrypted.
         parts: The IDs of the scanned pages that this version contains or refers to, or of the term reports
-            that it repeats. They are not encrypted, because rules check them.
+            that it repeats. They are not encrypted, because rules check them. For a type that `names_base`,
+            it is the base version. Unlike ``replaces``, parts are kept when the version is removed.
     """
 
     TRAITS = Trait.RESTORABLE

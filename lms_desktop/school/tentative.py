@@ -8,7 +8,7 @@ are not listed.
 
 from typing import Final
 
-from lms_desktop.school import records
+from lms_desktop.school import record_history, records
 from lms_desktop.school.attendance import attendance
 from lms_desktop.school.courses import (
     announcements,
@@ -41,6 +41,7 @@ _COMMANDS: Final = (
     announcements.AnnouncementPublish,
     announcements.AnnouncementWithdraw,
     assignments.AssignmentArchive,
+    assignments.AssignmentClose,
     assignments.AssignmentEdit,
     assignments.AssignmentPublish,
     courses.CourseEdit,
@@ -74,12 +75,12 @@ _RECORDS: Final = (
     gradebook.CourseScheme,
     gradebook.ManualColumn,
     gradebook.ManualGrade,
-    gradebook.SchemeConflictClosed,
     practice_results.PracticeResults,
     quiz_records.ExamKey,
     quiz_records.PracticeKey,
     quiz_records.QuizAnswerKey,
     quiz_records.QuizMark,
+    record_history.ConflictClosed,
     rubrics.AssignmentRubric,
     term_reports.SubjectCoefficient,
     term_reports.TermDraft,

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from lms_desktop.school import encrypted_items, records, revisions, rules
+from lms_desktop.school import encrypted_items, record_history, records, revisions, rules
 from lms_desktop.school.attendance import attendance
 from lms_desktop.school.audit import audit, held_changes, rejections
 from lms_desktop.school.courses import (
@@ -73,6 +73,10 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (term_reports.list_current_reports, (1, (1, 2))),
     (term_reports.list_issued_grades, (1, (1, 2))),
     (gradebook.list_scheme_versions, (1,)),
+    (record_history.list_latest_versions, ("note", 1, 1, 1, (1, 2))),
+    (record_history.list_version_contents, ((1, 2),)),
+    (record_history.list_replaced_versions, (1,)),
+    (assignments.list_assignment_versions, ((1, 2),)),
     (term_reports.list_term_students, (1, 1)),
     (tutor.list_tutor_settings, (1,)),
     (tutor.get_tutor_policy, (1, 1, 1)),

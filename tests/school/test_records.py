@@ -1,6 +1,7 @@
 """Declared records: policies, versions, recipients, rewrapping and erasure."""
 
 from collections.abc import Iterator
+from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -20,14 +21,19 @@ from lms_desktop.school.people.people import Role
 from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint
 from lms_desktop.school.quizzes.quizzes import AttemptStart, close_attempt
 from lms_desktop.school.quotas import add_declared_bytes
+from lms_desktop.school.record_history import list_replaced_versions
 from lms_desktop.school.records import (
+    NO_BASE,
+    RECORD_TYPES,
     GroupItemKey,
     OwnRecordSave,
+    Readers,
     RecordContent,
     RecordDelete,
     RecordSave,
     RecordShare,
     SharedKey,
+    Writers,
     linked_blob_manifests,
     list_records,
     unlink_blobs,
@@ -330,3 +336,51 @@ def test_a_type_with_one_version_keeps_no_other(classroom: Classroom) -> None:
     command = RecordSave(ImportHistory.TYPE, classroom.course, None, None, 0, None, fake_encrypted_item())
     saved = [classroom.world.accept(classroom.instructor, command) for _ in range(2)]
     assert visible(classroom, ImportHistory, 0, history=True) == saved[1:]
+
+
+def test_every_type_that_staff_save_whole_reports_a_version_that_was_replaced_unseen(
+    classroom: Classroom,
+) -> None:
+    def save_on(kind: type[RecordContent], base: int) -> int:
+        policy = kind.POLICY
+        command = RecordSave(
+            kind.TYPE,
+            classroom.course,
+            None,
+            classroom.ann if policy.per_student else None,
+            0,
+            None,
+            fake_encrypted_item(student=1) if policy.readers is Readers.STUDENT else fake_encrypted_item(),
+            disclosed_key=seed("key") if policy.readers is Readers.EVERYONE else None,
+            parts=(base,),
+        )
+        with patch.object(kind, "validate"):
+            return classroom.world.accept(classroom.instructor, command)
+
+    expected = []
+    for kind in RECORD_TYPES.values():
+        if not kind.names_base():
+            continue
+        base = save_on(kind, NO_BASE)
+        replaced = save_on(kind, base)
+        rival = current = save_on(kind, base)
+        for _ in range(kind.POLICY.versions):  # The fork is no longer among the versions in use.
+            current = save_on(kind, current)
+        expected.append((kind.TYPE, replaced, rival, base, current))
+    rows = list_replaced_versions(classroom.world.db, classroom.instructor)
+    assert [(row.type, row.item, row.rival, row.base, row.current) for row in rows] == expected
+    assert {"rubric", "grading-scheme", "quiz-draft", "manual-column"} < {row.type for row in rows}
+    assert list_replaced_versions(classroom.world.db, classroom.ann) == []
+
+
+def test_only_these_staff_records_may_be_replaced_without_a_notice() -> None:
+    staff_types = [kind for kind in RECORD_TYPES.values() if kind.POLICY.writers is not Writers.STUDENT]
+    unreported = {kind.__name__ for kind in staff_types if not kind.names_base()}
+    merged = {"AnnotationBatch", "BankBatch", "LessonChange"}
+    needs_quorum = {"LostPage", "ReportCard", "Script", "StoredScan", "TermCorrection", "TermReport"}
+    markers = {"ConflictClosed", "LoweredHand", "OfferClosed", "SubjectWithoutReports"}
+    derived = {
+        *("CopyLinks", "ExamKey", "ImportHistory", "IssuedGrade", "PrintRun", "QuizReview", "RestoredKeys"),
+        *("RevealedQuestions", "TransferMapping", "TransferOffer"),
+    }
+    assert unreported == merged | needs_quorum | markers | derived

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from lms_desktop.client.batch import BatchResult, BatchWrite, send_all
 from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.overrides import DecryptedOverride, load_overrides
+from lms_desktop.client.courses.versions import load_seen_versions
 from lms_desktop.client.errors import EditConflictError, InvalidInputError
 from lms_desktop.client.keys.encryption import (
     DEFERRED_RECIPIENT,
@@ -114,7 +115,10 @@ async def close_assignment(session: Session, *, assignment: int, closed: bool = 
     """Close an assignment to submissions, or reopen it. Unexpired extensions still apply."""
     title = (await get_assignment(session, assignment)).content.title
     label = _("Close “{title}”") if closed else _("Reopen “{title}”")
-    return await session.send(AssignmentClose(assignment, closed), label=label.format(title=title))
+    seen = await load_seen_versions(session, [assignment])
+    return await session.send(
+        AssignmentClose(assignment, closed, seen.get(assignment)), label=label.format(title=title)
+    )
 
 
 async def accept_held_submission(session: Session, status: SubmissionStatusRow) -> WriteResult:

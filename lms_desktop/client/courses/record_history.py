@@ -10,7 +10,6 @@ from lms_desktop.client.records import decrypt_records, delete_records, save_rec
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.plan import list_plan_entries
-from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.paper.placements import PageEdit, PileEdit
 from lms_desktop.school.paper.scans import StoredScan
 from lms_desktop.school.paper.scripts import Script
@@ -21,6 +20,7 @@ from lms_desktop.school.record_history import (
     get_published_id,
     get_version_content,
     list_former_versions,
+    list_version_contents,
     list_version_parts,
 )
 from lms_desktop.school.records import (
@@ -38,6 +38,7 @@ from lms_desktop.school.report_cards.term_reports import IssuedGrade
 from lms_desktop.school.schema import remap_ids
 from lms_desktop.school.workspaces.workspaces import LoweredHand, RestoredKeys
 from lms_desktop.trust.item_encryption import encrypted_size
+from lms_desktop.wire import MAX_ARRAY_ITEMS
 
 C = TypeVar("C", bound=RecordContent)
 
@@ -98,27 +99,10 @@ class RecordHistory:
         return await self._session.query(list_records, kind.TYPE, 0, self._course_id, history=True)
 
     async def read_all(self, versions: Sequence[FormerVersionRow], kind: type[C]) -> dict[int, C]:
-        """Return the content of the versions of one type, by ID. Those that do not open are left out.
-
-        Each removed version costs a request, because no query returns the content of several.
-        """
+        """Return the content of the versions of one type, by ID. Those that do not open are left out."""
         item_ids = [version.item for version in versions if version.type == kind.TYPE]
-        if not item_ids:
-            return {}
-        in_use = {row.item: row for row in await self._list_versions_in_use(kind)}
-        rows: list[EncryptedRow] = []
-        for item_id in item_ids:
-            if item_id in in_use:
-                rows.append(in_use[item_id])
-            else:
-                removed = await self._session.query(get_version_content, item_id)
-                rows += removed
-        contents = await self._session.decryptor.decrypt_all_as_staff(rows, kind)
-        return {
-            item_id: content
-            for item_id, content in zip(item_ids, contents, strict=True)
-            if not isinstance(content, CannotDecryptError)
-        }
+        opened = await read_versions(self._session, kind, item_ids)
+        return {item_id: content for item_id, (_address, content) in opened.items()}
 
     async def clear(self, row: RecordRow) -> WriteResult:
         """Delete an unreadable record. Raises `UpdateRequiredError` if a newer app might read it."""
@@ -168,6 +152,21 @@ class RecordHistory:
         entries = await self._session.query(list_plan_entries, self._course_id)
         if all(entry.plan_id != plan_id for entry in entries):
             await move(self._session, course=self._course_id, items=[plan_id], section=None, before=None)
+
+
+async def read_versions(
+    session: Session, kind: type[C], item_ids: Sequence[int]
+) -> dict[int, tuple[RecordAddress, C]]:
+    """Return the address and content of versions, in use or removed. Those that do not open are left out."""
+    rows = []
+    for start in range(0, len(item_ids), MAX_ARRAY_ITEMS):
+        rows += await session.query(list_version_contents, tuple(item_ids[start : start + MAX_ARRAY_ITEMS]))
+    contents = await session.decryptor.decrypt_all_as_staff(rows, kind) if rows else []
+    return {
+        row.item: (_address(row), content)
+        for row, content in zip(rows, contents, strict=True)
+        if not isinstance(content, CannotDecryptError)
+    }
 
 
 def _address(row: RecordRow | VersionContentRow) -> RecordAddress:

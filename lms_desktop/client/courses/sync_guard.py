@@ -55,6 +55,7 @@ from lms_desktop.school.records import (
     get_records,
 )
 from lms_desktop.school.report_cards.card_style import CardStyleSet
+from lms_desktop.school.report_cards.cards import ReportCard
 from lms_desktop.school.report_cards.term_reports import REPORT_TYPES, IssuedGrade, TermDraft
 from lms_desktop.school.schema import Command
 from lms_desktop.school.submissions.partners import PartnerDecide
@@ -220,6 +221,10 @@ async def _changes_reports(session: Session, command: Command, student_ids: Coll
 async def _is_relevant(session: Session, command: Command, course_ids: Collection[int] | None) -> bool:
     if isinstance(command, RecordSave) and not _is_relevant_record(command):
         return False
+    if isinstance(command, RecordShare):
+        rows = await session.query(get_records, tuple({key.item for key in command.keys}))
+        if all(row.type == ReportCard.TYPE for row in rows):
+            return False  # A record that the ledger lacks has a save of its own, which counts instead.
     if isinstance(command, DraftSave) and not await session.query(get_assignment, command.replaces or 0):
         return False  # Only unpublishing an assignment changes totals.
     return course_ids is None or await _find_course(session, command) in (None, *course_ids)

@@ -6,7 +6,8 @@ from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
-from lms_desktop.client.errors import ContentErasedError, EditConflictError
+from lms_desktop.client.batch import require_online
+from lms_desktop.client.errors import ContentErasedError, EditConflictError, FeatureUnavailableError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.session import Session, WriteResult
@@ -14,7 +15,12 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.school import revisions as school_revisions
 from lms_desktop.school.courses.announcements import Announcement
-from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.assignments import (
+    Assignment,
+    AssignmentClose,
+    AssignmentVersion,
+    list_assignment_versions,
+)
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
@@ -92,6 +98,25 @@ async def find_conflicts(session: Session, sent: Sequence[WriteResult]) -> dict[
     revisions = {edit.record_id for edit in sent}
     rows = await session.query(list_edit_conflicts, session.person.number, 0) if sent else []
     return {row.losing_revision: row for row in rows if row.losing_revision in revisions}
+
+
+async def load_seen_versions(session: Session, assignment_ids: Sequence[int]) -> dict[int, AssignmentVersion]:
+    """Return the versions to name in commands that archive or close these assignments, by ID.
+
+    A school that is still being updated cannot check them. The result is then empty, and the commands may
+    not wait in the outbox, where they could overrule later changes.
+
+    Raises:
+        SchoolOfflineError: The school is still being updated, and there is no quorum.
+    """
+    rows = await session.query(list_assignment_versions, tuple(assignment_ids))
+    try:
+        for row in rows:
+            await session.require_supported(AssignmentClose(row.assignment, True, row.version))
+    except FeatureUnavailableError:
+        await require_online(session)
+        return {}
+    return {row.assignment: row.version for row in rows}
 
 
 class MarkdownPageFiles(StoredFiles):

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 
+from lms_desktop.client.courses.versions import load_seen_versions
 from lms_desktop.client.discussions.sharing import require_topic_key, share_course_topics, wrap_versions
 from lms_desktop.client.discussions.topics import require_found
 from lms_desktop.client.errors import CannotDecryptError
@@ -68,4 +69,5 @@ async def set_muted(
 async def set_locked(session: Session, *, assignment: int, locked: bool) -> WriteResult:
     """Stop every student from posting and editing, or allow it again."""
     label = _("Lock a discussion") if locked else _("Unlock a discussion")
-    return await session.send(AssignmentClose(assignment, locked), label=label)
+    seen = await load_seen_versions(session, [assignment])
+    return await session.send(AssignmentClose(assignment, locked, seen.get(assignment)), label=label)

@@ -173,7 +173,8 @@ def check_scheme(scheme: GradingScheme) -> None:
 async def save_scheme(session: Session, *, course: int, scheme: GradingScheme, replaces: int | None) -> None:
     """Save a grading scheme, which changes students' totals at once.
 
-    The user's edits that wait in the outbox are kept, even if version `replaces` does not have them.
+    The user's edits that wait in the outbox or come from another computer are kept, even if version
+    `replaces` does not have them.
 
     Raises:
         InvalidInputError: See `check_scheme` and `rebase_scheme`, or a colleague has changed the scheme since
@@ -188,7 +189,7 @@ async def save_scheme(session: Session, *, course: int, scheme: GradingScheme, r
                 _("{name} has just changed the grading scheme.").format(name=saved.row.author_name),
                 hint=_("Press Esc to keep your changes, then reopen the form."),
             )
-        if saved and is_tentative(saved.row.position):
+        if saved and (is_tentative(saved.row.position) or saved.row.client_session != session.client_session):
             history = await load_records(session, CourseScheme, course=course, history=True)
             schemes = {record.row.item: record.content.scheme for record in history}
             base = schemes.get(replaces or 0) or await load_default_scheme(session, course)

@@ -27,6 +27,11 @@ from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.discussions.topics import describe_replies, group_replies
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
+from lms_desktop.client.gradebook.replaced_versions import (
+    ReplacedVersion,
+    load_replaced_versions,
+    summarize_replaced,
+)
 from lms_desktop.client.grading.grade_revisions import load_grade_conflicts
 from lms_desktop.client.grading.regrade_requests import list_recent_replies
 from lms_desktop.client.machines import backup as backup_api
@@ -200,6 +205,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
         ]
         items += await _edit_conflict_items(session)
         items += await _grade_conflict_items(session)
+        items += await _replaced_version_items(session)
         announcements = await list_recent_announcements(session)
     if role == Role.ADMINISTRATOR:
         items += await _administrator_items(session)
@@ -738,6 +744,24 @@ async def _edit_conflict_items(session: Session) -> list[InboxItem]:
             row.course,
         )
     return list(items.values())
+
+
+async def _replaced_version_items(session: Session) -> list[InboxItem]:
+    """Return an item per course in which somebody saved over a version that they had not seen."""
+    by_course: dict[int, list[ReplacedVersion]] = {}
+    for version in await load_replaced_versions(session):
+        by_course.setdefault(version.row.course, []).append(version)
+    return [
+        InboxItem(
+            InboxKind.CONFLICT,
+            (InboxKind.CONFLICT, versions[-1].row.item),
+            summarize_replaced(versions),
+            versions[-1].row.course_title,
+            max(versions[-1].row.timestamp, versions[-1].row.rival_timestamp),
+            course=course_id,
+        )
+        for course_id, versions in by_course.items()
+    ]
 
 
 async def _grade_conflict_items(session: Session) -> list[InboxItem]:

@@ -14,6 +14,7 @@ from lms_desktop.client.courses.materials import get_section
 from lms_desktop.client.courses.placement import Placement, match_placement
 from lms_desktop.client.courses.plan import Plan, PlanItem
 from lms_desktop.client.courses.scheme import load_scheme
+from lms_desktop.client.courses.versions import load_seen_versions
 from lms_desktop.client.coursework.coursework import Coursework
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course, require_due_after
 from lms_desktop.client.coursework.unpublishing import require_uncounted, unpublish_quiz
@@ -274,8 +275,13 @@ async def unpublish_items(
 
 async def archive_items(session: Session, items: Sequence[PlanItem], *, archived: bool) -> None:
     """Archive or restore published materials and assignments. Raises `CommandRejectedError` if one fails."""
+    seen = await load_seen_versions(session, [item.record for item in items if item.is_coursework])
     writes = [
-        BatchWrite(AssignmentArchive(item.record, archived), _("Archive or unarchive assignment"), item.title)
+        BatchWrite(
+            AssignmentArchive(item.record, archived, seen.get(item.record)),
+            _("Archive or unarchive assignment"),
+            item.title,
+        )
         if item.is_coursework
         else BatchWrite(
             MaterialArchive(item.record, archived), _("Archive or unarchive material"), item.title

@@ -36,16 +36,20 @@ from lms_desktop.school.audit.held_changes import (
 )
 from lms_desktop.school.gradebook.gradebook import FinalOverride, ManualColumn, ManualGrade
 from lms_desktop.school.grading.annotations import AnnotationBatch
+from lms_desktop.school.grading.comment_bank import BankComment
 from lms_desktop.school.grading.grades import (
     GradeCorrect,
     GradeDraft,
     get_grade_file,
     list_grade_history,
 )
+from lms_desktop.school.grading.regrade_requests import RegradeReply
+from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.outcomes import Outcome, outcome_message
-from lms_desktop.school.quizzes.quiz_records import QuizMark
-from lms_desktop.school.records import RecordContent, RecordSave, list_records, record_label
-from lms_desktop.school.report_cards.term_reports import TermDraft
+from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.school.quizzes.quiz_records import ExtraTime, QuizMark
+from lms_desktop.school.records import NO_BASE, RecordContent, RecordSave, list_records, record_label
+from lms_desktop.school.report_cards.term_reports import SubjectCoefficient, TermDraft
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.wire import InvalidDataError, decode
@@ -170,10 +174,10 @@ def in_editing_order(changes: Sequence[ChangeT]) -> list[ChangeT]:
 def _is_outdated(change: HeldChange, up_to_date: set[int]) -> bool:
     """Return whether a change is based neither on the current value nor on an `up_to_date` held change."""
     current = set(change.comparison.versions)
+    seen = change.seen_versions
     if isinstance(change.plaintext, LessonChange):
-        return not current.issubset(change.plaintext.seen)
-    replaces = getattr(change.command, "replaces", None)
-    return bool(current) and replaces not in current and replaces not in up_to_date
+        return not current.issubset(seen)
+    return bool(current) and current.isdisjoint(seen) and up_to_date.isdisjoint(seen)
 
 
 async def compare_change(session: Session, change: LostChange) -> HeldPreview:
@@ -210,7 +214,7 @@ async def _compare_grade(
         note = _("Its feedback files were not kept. Attach them again after accepting it.")
         held = replace(held, returned=None)
     scale = assignment.content.scale
-    differences = _list_differences(current.at_scale(scale), held.at_scale(scale))
+    differences = list_differences(current.at_scale(scale), held.at_scale(scale))
     return HeldPreview(differences, () if row is None else (row.grade,), note=note)
 
 
@@ -249,7 +253,7 @@ async def _compare_record(session: Session, command: RecordSave, held: RecordCon
         subject = column.content.title
         held = _rescale(held, column.content)
         current = None if current is None else _rescale(current, column.content)
-    return HeldPreview(_list_differences(current, held), tuple(row.item for row in rows), subject)
+    return HeldPreview(list_differences(current, held), tuple(row.item for row in rows), subject)
 
 
 def _rescale(record: RecordContent, column: ManualColumn) -> RecordContent:
@@ -258,13 +262,15 @@ def _rescale(record: RecordContent, column: ManualColumn) -> RecordContent:
     return record
 
 
-def _list_differences(current: object, held: object) -> tuple[HeldValue, ...]:
+def list_differences(current: object, held: object) -> tuple[HeldValue, ...]:
+    """Return the values of two versions of a grade or record side by side, except those that both lack."""
     before = dict(_describe(current))
-    differences = (HeldValue(field, before.get(field, ""), value) for field, value in _describe(held))
+    after = dict(_describe(held))
+    differences = (HeldValue(field, before.get(field, ""), after.get(field, "")) for field in after | before)
     return tuple(each for each in differences if each.current or each.held)
 
 
-def _describe(content: object) -> Iterator[tuple[str, str]]:
+def _describe(content: object) -> Iterator[tuple[str, str]]:  # noqa: C901
     """Yield the label and text of each value in a grade or record, the most important first."""
     match content:
         case GradeContent():
@@ -286,6 +292,27 @@ def _describe(content: object) -> Iterator[tuple[str, str]]:
             yield _("Annotations"), str(len(content.annotations))
             yield _("Text"), " · ".join(each.text for each in content.annotations if each.text)
             yield _("Removed"), str(len(content.removed) or "")
+        case ManualColumn():
+            yield _("Title"), content.title
+            yield _("Points possible"), _("Deleted") if content.deleted else format_points(content.points)
+        case AssignmentRubric():
+            for number, criterion in enumerate(content.rubric.criteria, 1):
+                lines = [f"{criterion.title} ({format_points(criterion.points)})"]
+                lines += (f"{item.text} ({format_points(item.points)})" for item in criterion.items)
+                yield _("Criterion {number}").format(number=number), " · ".join(lines)
+        case QuizDraft():
+            yield _("Title"), content.title
+            yield _("Instructions"), content.text
+            yield _("Questions"), str(len(content.plan.entries))
+        case SubjectCoefficient():
+            yield _("Coefficient"), format_points(content.coefficient)
+        case BankComment():
+            yield _("Comment"), content.text
+            yield _("Points"), _format_optional(content.points)
+        case RegradeReply():
+            yield _("Reply"), content.text
+        case ExtraTime():
+            yield _("Extra time"), _("{number}%").format(number=content.percent)
 
 
 def _format_optional(points: int | None) -> str:
@@ -348,7 +375,8 @@ async def build_copy(
         if isinstance(content, LessonChange):
             content = replace(content, seen=versions)
         build = await prepare_save(session, content, command.address, replaces, release=False)
-        return replace(build(command_id), parts=command.parts)
+        named = (replaces or NO_BASE,) if content.names_base() else command.parts
+        return replace(build(command_id), parts=named)
     assert isinstance(command, GradeDraft | GradeCorrect)
     assert isinstance(content, GradeContent)
     if await _has_lost_files(session, content):

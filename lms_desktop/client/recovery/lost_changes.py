@@ -22,6 +22,7 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import CountOrphans
 from lms_desktop.protocol.peers import OrphanDetails
 from lms_desktop.school import registry  # noqa: F401  # registers every kind of command
+from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.audit.audit import AuditRow
 from lms_desktop.school.cohorts.cohorts import CohortCreate, CohortSave
 from lms_desktop.school.courses.courses import CourseCreate, CourseSetGroup, CourseSetStaff, KeyGeneration
@@ -33,7 +34,7 @@ from lms_desktop.school.encrypted_items import EncryptedItem, ItemPlaintext
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft
 from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost
 from lms_desktop.school.people.people import get_person_keys
-from lms_desktop.school.records import RECORD_TYPES, RecordSave, record_label
+from lms_desktop.school.records import RECORD_TYPES, RecordContent, RecordSave, record_label
 from lms_desktop.school.rollover.promotions import RolloverSave
 from lms_desktop.school.rollover.provisioning import CourseProvision
 from lms_desktop.school.rules import COMMAND_SPECS
@@ -95,6 +96,19 @@ class LostChange:
             return _("Grade for {name}").format(name=self.students[0])
         titles = (value for name, value in self.fields() if name == "title" and value)
         return next(titles, _("A change that was waiting on another computer."))
+
+    @property
+    def seen_versions(self) -> tuple[int, ...]:
+        """The IDs of the versions of a grade or record on which the change is based."""
+        if isinstance(self.plaintext, LessonChange):
+            return self.plaintext.seen
+        if isinstance(self.command, RecordSave) and self.command.parts and self._names_base:
+            return self.command.parts
+        return (getattr(self.command, "replaces", None) or 0,)
+
+    @property
+    def _names_base(self) -> bool:
+        return isinstance(self.plaintext, RecordContent) and self.plaintext.names_base()
 
     @property
     def content(self) -> Record | None:

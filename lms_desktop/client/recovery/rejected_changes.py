@@ -1,4 +1,4 @@
-"""Sends the user's rejected messages, posts, grades and attendance again, and reads rejected course content.
+"""Sends the user's rejected messages, posts, grades and other changes again, and reads rejected content.
 
 A copy's ID is derived from the original's, so nothing is sent twice, even from two computers. A grade is
 saved as a draft, and only on top of the version that its author had seen.
@@ -17,10 +17,10 @@ from lms_desktop.client.recovery.restorer import NotRestorableError
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetCommand
-from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.audit.audit import list_last_erasures
 from lms_desktop.school.audit.held_changes import Review, is_grading_or_attendance
 from lms_desktop.school.audit.rejections import RejectionRow
+from lms_desktop.school.courses.assignments import AssignmentArchive, AssignmentClose
 from lms_desktop.school.discussions.posts import TopicPost
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft
 from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost, get_thread
@@ -38,6 +38,7 @@ _FINAL_OUTCOMES: Final = (Outcome.BAD_SIGNATURE, Outcome.AUTHOR_INACTIVE, Outcom
 def can_resend(row: RejectionRow) -> bool:
     """Return whether to offer Send again. It must bypass neither an instructor's review nor an erasure."""
     is_supported = row.kind in _MESSAGE_KINDS or is_grading_or_attendance(row.kind, row.record_type)
+    is_supported = is_supported or row.code == Outcome.ASSIGNMENT_CHANGED
     return is_supported and row.review == Review.NOT_HELD and row.code not in _FINAL_OUTCOMES
 
 
@@ -103,6 +104,8 @@ async def _resend(session: Session, change: LostChange, position: int, earlier: 
         raise NotRestorableError(change.manual_reason)
     if change.command.KIND in _MESSAGE_KINDS:
         copy = await restorer.rebuild_change(session, change, command_id)
+    elif isinstance(change.command, AssignmentArchive | AssignmentClose):
+        copy = replace(change.command, seen=None)  # The notice has told her that the assignment changed.
     else:
         copy = await _copy_grading(session, change, command_id, earlier)
     # This check follows the encryption, so that nodes reject the copy if an erasure comes any later.
@@ -122,13 +125,12 @@ async def _copy_grading(
     """Copy a change that replaces only what its author had seen, or the copies of her `earlier` edits."""
     command = change.command
     assert isinstance(command, GradeDraft | GradeCorrect | RecordSave)
-    seen = change.plaintext.seen if isinstance(change.plaintext, LessonChange) else (command.replaces or 0,)
     copies = {
-        derive_record_id(command_id.author, replacement_client_session(each), 0) for each in (*seen, *earlier)
+        derive_record_id(command_id.author, replacement_client_session(each), 0)
+        for each in (*change.seen_versions, *earlier)
     }
     comparison = await held_changes.compare_change(session, change)
-    if not copies.union(seen).issuperset(comparison.versions):
-        raise NotRestorableError(_("A newer version has been saved since. It was kept."))
+    restorer.require_seen(change, comparison.versions, copies)
     if comparison.note:
         raise NotRestorableError(_("Its feedback files were not kept. Enter this grade again."))
     copy = await held_changes.build_copy(session, change, comparison.versions, command_id)

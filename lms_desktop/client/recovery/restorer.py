@@ -5,7 +5,7 @@ rewritten. Each replacement is validated before it is sent: one that would be re
 """
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import takewhile
 from typing import Any, Final
 
@@ -62,8 +62,9 @@ from lms_desktop.school.grading.grades import (
     GradeRelease,
     GradeWrappedKey,
     list_assignment_grades,
+    list_grade_history,
 )
-from lms_desktop.school.machines.lifecycle import Void
+from lms_desktop.school.machines.lifecycle import Void, list_epochs
 from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost, get_thread
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.paper.placements import UNASSIGNED, PileEdit, get_page_student
@@ -258,7 +259,7 @@ class _Restorer:
     def _remap(self, value: Any) -> Any:
         return remap_ids(value, self._lost.replaced)
 
-    async def rebuild(self, change: LostChange, command_id: CommandRef) -> Command:
+    async def rebuild(self, change: LostChange, command_id: CommandRef) -> Command:  # noqa: C901
         command: Command = self._remap(change.command)
         plaintext = self._remap(change.plaintext)
         _require_original_ids(change, command, command_id)
@@ -282,10 +283,25 @@ class _Restorer:
                 return await self._rebuild_draft(change, command, plaintext, command_id)
             case TopicPost() | TopicPostEdit() | TopicPostApprove():
                 return await self._rebuild_for_topic(command, plaintext, command_id)
-            case GradeDraft() | GradeCorrect() | ThreadCreate() | StaffThreadCreate() | ThreadPost():
+            case GradeDraft() | GradeCorrect():
+                history = await self._session.query(list_grade_history, command.assignment, command.student)
+                current = [row for row in history if not row.conflicting][:1]
+                await self._refuse_newer_version(change, {row.grade: row.position for row in current})
+                return await self._reencrypt(command, plaintext, command_id)
+            case ThreadCreate() | StaffThreadCreate() | ThreadPost():
                 return await self._reencrypt(command, plaintext, command_id)
             case _:
                 return command
+
+    async def _refuse_newer_version(self, change: LostChange, positions: Mapping[int, int]) -> None:
+        """Apply `require_seen` to the current versions, given as log indexes by ID.
+
+        A version from before any repair was also in the history that lost the change, so it is not newer.
+        """
+        _founding, *repairs = await self._session.query(list_epochs)
+        repaired_at = repairs[0].position if repairs else 0
+        recent = [item for item, position in positions.items() if position > repaired_at]
+        require_seen(change, recent, self._lost.replaced.values())
 
     async def _refuse_duplicate_class(self, command: Command) -> None:
         if isinstance(command, CohortCreate):
@@ -347,12 +363,9 @@ class _Restorer:
         self, change: LostChange, command: RecordSave, content: RecordContent, command_id: CommandRef
     ) -> Command:
         address = command.address
-        for row in await self._session.query(list_records, command.type, 0, *address):
-            is_newer = (
-                row.timestamp > change.details.timestamp and row.item not in self._lost.replaced.values()
-            )
-            if is_newer and not (content.MERGED or content.APPEND_ONLY):
-                raise NotRestorableError(_("A newer version has been saved since. It was kept."))
+        if not (content.MERGED or content.APPEND_ONLY):
+            rows = await self._session.query(list_records, command.type, 0, *address)
+            await self._refuse_newer_version(change, {row.item: row.position for row in rows})
         if isinstance(content, LessonChange):  # Leave out the marks of lost accounts.
             marks = tuple(each for each in content.marks if each.student < change.details.first_new_person)
             content = replace(content, marks=marks)
@@ -451,6 +464,19 @@ class _Restorer:
             return None
         await fetch_blob(self._session.link, blob.manifest)
         return blob.manifest
+
+
+def require_seen(change: LostChange, current: Iterable[int], copies: Iterable[int]) -> None:
+    """Raise `NotRestorableError` if a change would now replace a version that its author had not seen.
+
+    This compares IDs and never times, because the clock of a spare computer can be years behind.
+
+    Args:
+        current: The IDs of the versions that it would replace.
+        copies: The IDs under which earlier changes have been sent again.
+    """
+    if not {*change.seen_versions, *copies}.issuperset(current):
+        raise NotRestorableError(_("A newer version has been saved since. It was kept."))
 
 
 def _require_original_ids(change: LostChange, command: Command, command_id: CommandRef) -> None:

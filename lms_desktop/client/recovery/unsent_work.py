@@ -32,6 +32,7 @@ from lms_desktop.client.submissions.submit import has_submitted_since
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetCommand, IsBlobLost, ListArchiveDamage, Submit
 from lms_desktop.protocol.peers import MAX_LABEL_LENGTH
+from lms_desktop.school.audit.held_changes import is_grading_or_attendance
 from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Outcome, outcome_message
@@ -319,7 +320,7 @@ class UnsentWork:
                 item.rejected = await rejected_changes.load_rejected_content(session, notice.rows)
             if rejected_changes.can_resend(row):
                 item.resend = partial(rejected_changes.resend_rejected, session, notice.rows)
-                if not texts:
+                if is_grading_or_attendance(row.kind, row.record_type):
                     item.why += " " + _("Grades that you send again stay drafts until you release them.")
             if row.kind == Submission.KIND and row.code != Outcome.WRITTEN_BEFORE_ERASURE:
                 with suppress(InvalidDataError, NodeRequestError):  # It is erased, or not on this computer.

@@ -98,7 +98,14 @@ DROP TABLE school_reads;
 DROP TABLE school_assignments_seen;
 DROP TABLE school_announcements_seen;
 """)
-MIGRATIONS: Final = (_VERSION_1, _READ_MARKS)
+_ASSIGNMENT_SWITCHES: Final = migrations.DerivedScript("""
+CREATE TABLE school_assignment_switches (
+    assignment INTEGER PRIMARY KEY,
+    switch INTEGER NOT NULL
+);
+""")
+"""Only rules of version 2 fill the table, so it starts empty."""
+MIGRATIONS: Final = (_VERSION_1, _READ_MARKS, _ASSIGNMENT_SWITCHES)
 """The scripts of both the log's tables and the derived ones (`migrations.DerivedScript`), in one order."""
 LOG_TABLES: Final = (
     "raft_meta",

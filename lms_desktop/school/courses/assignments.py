@@ -214,13 +214,28 @@ class AssignmentEdit(Command):
         return None if files is None else AttachedBlob(files.manifest, files.size)
 
 
+class AssignmentVersion(Record):
+    """Identifies the state of an assignment, even if a change to it has been undone since.
+
+    Attributes:
+        switch: The ID of the last command that archived, restored, closed or reopened it, or 0.
+    """
+
+    revision: Number
+    switch: Annotated[int, Meta(ge=0, le=limits.MAX_NUMBER)]
+
+
 class AssignmentArchive(Command):
-    """Archive or restore an assignment (course staff). Archived assignments accept no submissions."""
+    """Archive or restore an assignment (course staff). Archived assignments accept no submissions.
+
+    Like `AssignmentClose`, it is rejected if the assignment is no longer in the version ``seen``.
+    """
 
     TRAITS = Trait.RESTORABLE
 
     assignment: Number
     archived: bool
+    seen: Annotated[AssignmentVersion | None, Since(2)] = None
 
 
 class AssignmentClose(Command):
@@ -233,6 +248,7 @@ class AssignmentClose(Command):
 
     assignment: Number
     closed: bool
+    seen: Annotated[AssignmentVersion | None, Since(2)] = None
 
 
 class AssignmentSeen(Command):
@@ -262,6 +278,10 @@ CREATE TABLE IF NOT EXISTS school_assignments (
 );
 CREATE INDEX IF NOT EXISTS school_assignments_position ON school_assignments (position);
 CREATE INDEX IF NOT EXISTS school_assignments_course ON school_assignments (course);
+CREATE TABLE IF NOT EXISTS school_assignment_switches (
+    assignment INTEGER PRIMARY KEY,
+    switch INTEGER NOT NULL
+);
 """)
 
 
@@ -516,6 +536,49 @@ def _apply_assignment_close(db: Database, command: AssignmentClose, ctx: Command
     return assignment.rule_result(
         (assignment.number, command.closed), Changes.ASSIGNMENTS, count=int(command.closed)
     )
+
+
+@rule(AssignmentArchive, since=2)
+def _apply_assignment_archive_v2(db: Database, command: AssignmentArchive, ctx: CommandContext) -> RuleResult:
+    _record_switch(db, command, ctx)
+    return _apply_assignment_archive(db, command, ctx)
+
+
+@rule(AssignmentClose, since=2)
+def _apply_assignment_close_v2(db: Database, command: AssignmentClose, ctx: CommandContext) -> RuleResult:
+    _record_switch(db, command, ctx)
+    return _apply_assignment_close(db, command, ctx)
+
+
+def _record_switch(db: Database, command: AssignmentArchive | AssignmentClose, ctx: CommandContext) -> None:
+    require_assignment_staff(db, command.assignment, ctx)
+    (current,) = list_assignment_versions(db, (command.assignment,))
+    require(command.seen in (None, current.version), Outcome.ASSIGNMENT_CHANGED)
+    sql = "INSERT OR REPLACE INTO school_assignment_switches VALUES (?, ?)"
+    db.execute(sql, (command.assignment, ctx.record_id))
+
+
+class AssignmentVersionRow(Row):
+    """An assignment's current `AssignmentVersion`."""
+
+    assignment: int
+    revision: int
+    switch: int
+
+    @property
+    def version(self) -> AssignmentVersion:
+        """What a command that archives or closes the assignment has ``seen``."""
+        return AssignmentVersion(self.revision, self.switch)
+
+
+@query
+def list_assignment_versions(db: Database, assignments: Numbers) -> list[AssignmentVersionRow]:
+    """Return the current version of each of these published assignments."""
+    sql = f"""
+        SELECT a.assignment, a.revision, coalesce(s.switch, 0) AS switch
+        FROM school_assignments a LEFT JOIN school_assignment_switches s ON s.assignment = a.assignment
+        WHERE a.assignment IN {id_list_sql(assignments)}"""
+    return fetch_rows(AssignmentVersionRow, db.execute(sql))
 
 
 @rule(

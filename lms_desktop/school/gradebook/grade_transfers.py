@@ -40,6 +40,7 @@ class TransferOffer(RecordContent):
     """
 
     TYPE = "transfer-offer"
+    EDITABLE = False
     POLICY = RecordPolicy(
         N_("Grade transfer offer"),
         Changes.GRADES | Changes.COURSES,  # Windows ignore other kinds of change in other people's courses.
@@ -78,6 +79,7 @@ class TransferMapping(RecordContent):
     """
 
     TYPE = "transfer-mapping"
+    EDITABLE = False
     POLICY = RecordPolicy(N_("Accepted grade transfer"), Changes.GRADES, per_student=True, versions=1)
 
     items: Annotated[tuple[MappedItem, ...], length_range(0, MAX_ARRAY_ITEMS)]
@@ -90,6 +92,7 @@ class OfferClosed(RecordContent):
     """
 
     TYPE = "offer-closed"
+    EDITABLE = False
     POLICY = RecordPolicy(
         N_("End of a grade transfer"), Changes.GRADES, per_student=True, readers=Readers.RELEASED, versions=1
     )

@@ -11,6 +11,7 @@ from lms_desktop.school.encrypted_items import ITEM_COLUMNS, join_item
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
+from lms_desktop.school.record_history import ConflictClosed
 from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordRow, RecordSave, Writers
 from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.rules import CommandContext, require
@@ -41,24 +42,13 @@ class CourseScheme(RecordContent):
     scheme: GradingScheme
 
 
-class SchemeConflictClosed(RecordContent):
-    """Marks a conflict between two concurrent edits of a grading scheme as resolved.
-
-    The record's slot is the ID of the overwritten version, which an instructor has restored or dismissed.
-    """
-
-    TYPE = "scheme-conflict-closed"
-    POLICY = RecordPolicy(N_("Review of a grading scheme"), Changes.GRADES, versions=1)
-    OUTLIVES_AUTHOR = True
-
-
 class SchemeVersionRow(Row):
     """A version of a course's scheme.
 
     Attributes:
         replaces: The version that its author edited, or None for the default scheme.
         conflicting: This version replaced a colleague's version that its author had not seen.
-        is_closed: An instructor has resolved the conflict about this version (`SchemeConflictClosed`).
+        is_closed: An instructor has resolved the conflict about this version (`ConflictClosed`).
     """
 
     item: int
@@ -69,13 +59,13 @@ class SchemeVersionRow(Row):
 
 @query
 def list_scheme_versions(db: Database, course: int) -> list[SchemeVersionRow]:
-    """Return the kept versions of a course's scheme, in log order."""
+    """Return the kept versions of a course's scheme, in log order. Only apps of 0.4.0 ask for them."""
     sql = """
         SELECT d.item, d.replaces, d.conflicting, EXISTS (
             SELECT 1 FROM school_records c WHERE c.course = d.course AND c.type = :closed
                 AND c.assignment = 0 AND c.student = 0 AND c.slot = d.item) AS is_closed
         FROM school_records d WHERE d.course = :course AND d.type = :type ORDER BY d.position"""
-    arguments = {"course": course, "type": CourseScheme.TYPE, "closed": SchemeConflictClosed.TYPE}
+    arguments = {"course": course, "type": CourseScheme.TYPE, "closed": ConflictClosed.TYPE}
     return fetch_rows(SchemeVersionRow, db.execute(sql, arguments))
 
 
@@ -130,6 +120,7 @@ class ManualGrade(RecordContent):
     """
 
     TYPE = "manual-grade"
+    SHOWS_RIVALS = True
     POLICY = RecordPolicy(
         label=N_("Manual grade"),
         changes=Changes.GRADES,

@@ -30,6 +30,7 @@ class AnnotationBatch(RecordContent):
     """
 
     TYPE = "annotations"
+    EDITABLE = False
     REMOTE = True
     POLICY = RecordPolicy(
         label=N_("Annotations"),

@@ -28,6 +28,7 @@ class PrintRun(RecordContent):
     """
 
     TYPE = "print-run"
+    EDITABLE = False
     OUTLIVES_AUTHOR = True
     POLICY = RecordPolicy(
         label=N_("Print run"),

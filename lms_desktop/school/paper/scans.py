@@ -41,6 +41,7 @@ class StoredScan(RecordContent):
     """
 
     TYPE = SCANNED_PAGE
+    EDITABLE = False
     OUTLIVES_AUTHOR = True
     POLICY = RecordPolicy(
         label=N_("Scanned page"), changes=Changes.PAPER, max_slots=MAX_PILE_PAGES, audited=False
@@ -76,6 +77,7 @@ class LostPage(RecordContent):
     """
 
     TYPE = "lost-page"
+    EDITABLE = False
     POLICY = RecordPolicy(
         label=N_("Missing page"),
         changes=Changes.PAPER,

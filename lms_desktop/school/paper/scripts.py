@@ -63,6 +63,7 @@ class Script(RecordContent):
     """
 
     TYPE = SCRIPT
+    EDITABLE = False
     REMOTE = True
     POLICY = RecordPolicy(
         label=N_("Script"),

@@ -39,6 +39,7 @@ class BankBatch(RecordContent):
     """
 
     TYPE = "question-batch"
+    EDITABLE = False
     POLICY = RecordPolicy(
         label=N_("Question bank"),
         changes=Changes.ASSIGNMENTS,
@@ -99,6 +100,7 @@ class RevealedQuestions(RecordContent):
     """
 
     TYPE = "revealed-questions"
+    EDITABLE = False
     OUTLIVES_AUTHOR = True
     POLICY = RecordPolicy(
         label=N_("Questions revealed by a practice quiz"),

@@ -55,6 +55,7 @@ class ExamKey(RecordContent):
     """The key that decrypts an exam's questions. Students receive it when staff start the exam for them."""
 
     TYPE = "exam-key"
+    EDITABLE = False
     POLICY = RecordPolicy(
         label=N_("Exam questions"),
         changes=Changes.QUIZZES,
@@ -177,6 +178,7 @@ class QuizReview(RecordContent):
     """
 
     TYPE = "quiz-review"
+    EDITABLE = False
     REMOTE = True
     POLICY = RecordPolicy(
         label=N_("Quiz results"),

@@ -213,6 +213,7 @@ class SubjectWithoutReports(RecordContent):
     """
 
     TYPE = "subject-without-reports"
+    EDITABLE = False
     POLICY = RecordPolicy(N_("Course without term grades"), Changes.GRADES, versions=1)
     OUTLIVES_AUTHOR = True
     OUTLIVES_COURSE = True

@@ -142,6 +142,7 @@ class TermDraft(RecordContent):
     """
 
     TYPE = "term-draft"
+    SHOWS_RIVALS = True
     POLICY = RecordPolicy(
         N_("Draft of a term grade"),
         Changes.GRADES,
@@ -187,6 +188,7 @@ class IssuedGrade(RecordContent):
     """
 
     TYPE = "issued-grade"
+    EDITABLE = False
     POLICY = RecordPolicy(
         N_("Issued grade"),
         Changes.GRADES,
@@ -237,6 +239,7 @@ class TermReport(RecordContent):
     """
 
     TYPE = "term-report"
+    EDITABLE = False
     POLICY = RecordPolicy(
         N_("Term grade"),
         Changes.GRADES | Changes.COURSES,  # Windows ignore other kinds of change in other people's courses.

@@ -46,6 +46,7 @@ class RestoredKeys(RecordContent):
     """
 
     TYPE = "restored-keys"
+    EDITABLE = False
     POLICY = RecordPolicy(
         label=N_("Access to saved work"),
         changes=Changes.SUBMISSIONS,
@@ -62,6 +63,7 @@ class LoweredHand(RecordContent):
     """Staff have dealt with the student's request for help that has this ID."""
 
     TYPE = "lowered-hand"
+    EDITABLE = False
     POLICY = RecordPolicy(
         label=N_("Lowered hand"),
         changes=Changes.NOTHING,

@@ -18,6 +18,7 @@ from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.courses.dialogs import CopyCourseDialog, CourseDialog
 from lms_desktop.views.courses.removed_items import RemovedItemsDialog
+from lms_desktop.views.courses.replaced_versions import ReplacedVersionsBanner
 from lms_desktop.views.rollover.course_setup import PendingCopyBanner
 from lms_desktop.views.screen.page import Page, PageContext, Route, import_page
 from lms_desktop.views.widgets.common import (
@@ -35,6 +36,7 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
 from lms_desktop.views.widgets.icons import IconTile
 from lms_desktop.views.widgets.lists import more_menu
+from lms_desktop.views.widgets.notice_area import ContentWithNotices, critical
 from lms_desktop.views.widgets.theme import course_role
 
 
@@ -68,6 +70,8 @@ TABS = {
 }
 CLASS_TABS = ("announcements", "attendance", "report_cards", "own_cards")
 """The only tabs of a class's page (`CourseRow.is_class_page`)."""
+_HEADER_CHANGES = Changes.COURSES | Changes.ANNOUNCEMENTS | Changes.PEOPLE
+_RECORD_CHANGES = Changes.GRADES | Changes.ASSIGNMENTS
 SHORT_HEIGHT = 600
 """In a window of fewer pixels, the title moves to the top bar and the buttons move beside the tabs."""
 
@@ -89,7 +93,7 @@ class CoursePage(Page):
     `route.item` itself.
     """
 
-    reload_on = Changes.COURSES | Changes.ANNOUNCEMENTS | Changes.PEOPLE
+    reload_on = _HEADER_CHANGES | _RECORD_CHANGES
 
     _row: CourseRow
 
@@ -105,6 +109,7 @@ class CoursePage(Page):
             "", "accent", button(_("&Copy course ..."), "course.copy", on_click=self._copy_course)
         )
         self._pending_copy = PendingCopyBanner(context, self.tasks, self._course)
+        self._replaced = ReplacedVersionsBanner(self, self._course)
         self._archived = pill(_("Archived"), "warning")
         self._ask = button(
             _("&Ask the tutor"), "course.ask", icon_name="tutor", on_click=lambda: self._navigate_to("ask")
@@ -153,19 +158,16 @@ class CoursePage(Page):
             on_click=lambda: self._navigate_to("course"),
         )
         notice = _("Student view. Drafts and archived items are hidden.") if self._is_student_view else ""
-        self.set_content(
-            wrap_layout(
-                vbox(
-                    Banner(notice, "accent", leave),
-                    self._header,
-                    self._copy_notice,
-                    self._pending_copy,
-                    self.tabs,
-                    margins=(24, 6, 24, 0),
-                    stretch=4,
-                )
-            )
+        body = vbox(
+            Banner(notice, "accent", leave),
+            self._header,
+            self._copy_notice,
+            self._pending_copy,
+            self.tabs,
+            margins=(24, 6, 24, 0),
+            stretch=4,
         )
+        self.set_content(ContentWithNotices(wrap_layout(body), critical(self._replaced)))
 
     @property
     def innermost(self) -> Page:
@@ -247,6 +249,14 @@ class CoursePage(Page):
             self.tabs.setTabText(index, f"{_(tab.title)} ({unread})" if unread else _(tab.title))
         if not self._pages:
             self._open_tab()
+        await self._load_replaced_versions()
+
+    async def _load_replaced_versions(self) -> None:
+        if self._row.is_staff and not self._is_student_view:
+            await self._replaced.load()
+
+    async def apply_changes(self, changes: ChangeSet) -> None:
+        await (self.load() if changes.areas & _HEADER_CHANGES else self._load_replaced_versions())
 
     def refresh(self) -> None:
         super().refresh()

@@ -87,6 +87,7 @@ class ManualColumnDialog(Dialog):
         self._context = context
         self._course = book.course.course
         self._item = item.id if item else None
+        self._seen = (item.title, item.points) if item else None
         self._title = line_edit(
             "column_dialog.title", _("Title"), item.title if item else "", limits.MAX_TITLE_LENGTH
         )
@@ -118,6 +119,12 @@ class ManualColumnDialog(Dialog):
         item = self._item
         saved = await load_record(session, ManualColumn, course=course, slot=item) if item else None
         old = saved.content if saved else ManualColumn(title, points)
+        if saved and (old.title, old.points) not in (self._seen, (title, points)):
+            self._seen = (old.title, old.points)
+            raise InvalidInputError(
+                _("Someone else changed this column while you were editing."),
+                hint=_("Save again to replace their version, or discard your changes to keep it."),
+            )
         rescale = None
         if item and old.points != points:
             scales = {True: old.scale.rescaled(old.points, points), False: old.scale}
@@ -134,6 +141,7 @@ class ManualColumnDialog(Dialog):
         self._item = await save_manual_column(
             session, course=course, column=column, item=item, rescale=rescale is not False
         )
+        self._seen = (title, points)
         if rule := await self._changed_rule(self._item):
             await save_item_rule(session, course, rule)
 

@@ -39,7 +39,6 @@ from lms_desktop.views.gradebook import dialogs
 from lms_desktop.views.gradebook.grade_transfers import AcceptGradesDialog
 from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN, GradeGrid, summarize_columns
 from lms_desktop.views.gradebook.headers import ITEM_WIDTH, NAME_WIDTH, ROW_HEIGHT
-from lms_desktop.views.gradebook.scheme_conflict import SchemeConflictBanner
 from lms_desktop.views.gradebook.scheme_dialog import SchemeDialog
 from lms_desktop.views.gradebook.terms import PeriodSelector
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -133,7 +132,6 @@ class GradebookPage(Page, ViewStateMixin):
         )
         self._outdated = StatusMessage(action=review)
         self._false_zeros = Banner("", "warning")
-        self._conflict = SchemeConflictBanner(self)
         self._review = button(_("Review offers"), "gradebook.offers")
         self._offers = Banner("", "accent", self._review)
         self._empty = Card(
@@ -154,7 +152,7 @@ class GradebookPage(Page, ViewStateMixin):
         )
         grid = vbox(self.table, self._empty)
         content = wrap_layout(vbox(header, grid, legend, gap=4, margins=(0, 4, 0, 2), stretch=1))
-        notices = critical(self._conflict), critical(self._false_zeros), self._undecided, self._offers
+        notices = critical(self._false_zeros), self._undecided, self._offers
         self.set_content(ContentWithNotices(content, *notices))
 
     def _create_actions(self) -> None:
@@ -260,7 +258,6 @@ class GradebookPage(Page, ViewStateMixin):
             action.setVisible(course.is_staff and not course.archived)
         self._start_loading(loader)
         await self._load_offers()
-        await self._conflict.load(book)
 
     async def _load_first_screen(
         self, loader: GradebookLoader, term: SchoolTerm | None

@@ -1,6 +1,7 @@
 """What a repair does with work that is not in the log: autosaves, waiting changes and damaged records."""
 
 import json
+import time
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -21,6 +22,7 @@ from lms_desktop.client.messages.threads import ask_instructor, list_own_threads
 from lms_desktop.client.recovery.rejected_changes import can_resend
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.recovery.unsent_work import UnsentItem, UnsentWork, save_copies
+from lms_desktop.client.report_cards.issuing import set_coefficient
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import prepare_submission
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
@@ -36,11 +38,14 @@ from lms_desktop.school.audit.held_changes import Review
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import list_keys_by_username
 from lms_desktop.trust.primitives import SigningKey
-from tests.e2e.lab import read_single_file, submit_file
+from tests.e2e.lab import DAY_MS, read_single_file, submit_file
+from tests.node.launcher import node_command
 from tests.support.async_tests import async_test
+from tests.support.paper.script_grading import grade
 from tests.support.polling import eventually
 from tests.support.recovery.backups import flip_log_bit, lose_sector, repair_school
 from tests.support.recovery.drills import (
+    ONE,
     TWO,
     Drill,
     back_up_folder,
@@ -51,6 +56,12 @@ from tests.support.recovery.drills import (
 )
 from tests.support.recovery.orphans import MARKED, NOTES, RECOVERED, grading_row, session_at
 from tests.support.templates import Templates
+
+
+@pytest.fixture
+def one(templates: Templates) -> Iterator[Drill]:
+    with open_drill(templates, ONE) as drill:
+        yield drill
 
 
 @pytest.fixture
@@ -340,3 +351,43 @@ async def test_rejected_work_is_sent_again_once_and_never_over_a_newer_grade(two
     assert outdated.notice is not None
     assert not can_resend(replace(outdated.notice.row, review=Review.DISCARDED))
     assert not can_resend(replace(outdated.notice.row, code=Outcome.WRITTEN_BEFORE_ERASURE))
+
+
+@async_test
+async def test_send_again_keeps_newer_versions_although_the_clock_is_years_behind(
+    one: Drill, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def edit(teacher: Session, points: int) -> None:
+        row = await grading_row(teacher, work)
+        await grade(teacher, work, row.student, points)
+        await set_coefficient(
+            teacher, course=(await course.get_assignment(teacher, work)).course, coefficient=points
+        )
+
+    work = one.weeks[0].assignment
+    older, newer = (one.school.folder / name for name in ("monday", "tuesday"))
+    (first,) = await one.turn_on("A")
+    await settle(first)
+    teacher = await session_at(one.school, first)
+    back_up_folder(first.data, older, await teacher.now_ms())
+    await edit(teacher, 400)
+    first.stop()
+    back_up_folder(first.data, newer, int(time.time() * 1000))
+
+    behind_ms = 12 * 365 * DAY_MS  # The spare computer's clock battery is flat.
+    real_time = time.time
+    monkeypatch.setattr(time, "time", lambda: real_time() - behind_ms / 1000)
+    (spare,) = create_demo_nodes(one.school.folder, ("S",), command=node_command(ahead_ms=-behind_ms))
+    with closing(spare):
+        await spare.restart()
+        await repair_school(spare.link, one.kit, older, lost="A")
+        await settle(spare)
+        await edit(await session_at(one.school, spare), 1400)
+        await repair_school(spare.link, one.kit, newer, choose=lambda history: history.epoch == 2)
+        teacher = await session_at(one.school, spare)
+        lost = [item.change for item in await list_unsent(teacher) if item.change]
+        failures = await restore_changes(teacher, lost)
+        assert list(failures.values()) == 2 * ["A newer version has been saved since. It was kept."]
+        saved = (await grading_row(teacher, work)).saved_grade
+        assert saved is not None
+        assert saved.points == 1400

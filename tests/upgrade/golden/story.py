@@ -112,7 +112,6 @@ from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, to_local
 from lms_desktop.school.gradebook.gradebook import (
     FINAL_OVERRIDE,
     FinalOverride,
-    SchemeConflictClosed,
 )
 from lms_desktop.school.grading.rewrap import RewrapRequest
 from lms_desktop.school.home_access.devices import DeviceKind, DeviceRenew
@@ -123,6 +122,7 @@ from lms_desktop.school.people.appearance import AppearanceSet
 from lms_desktop.school.people.recovery_kit import FIRST_KIT, KitConfirm, get_kit
 from lms_desktop.school.people.roster_checks import RosterCheck, list_unchecked_erasures
 from lms_desktop.school.quizzes.bank import QuizDraft, RevealedQuestions
+from lms_desktop.school.record_history import ConflictClosed
 from lms_desktop.school.report_cards.card_style import CardScale, CardStyle
 from lms_desktop.school.report_cards.class_teachers import list_class_teachers
 from lms_desktop.school.report_cards.closed_terms import TermReopen
@@ -791,7 +791,7 @@ class Story:
         (card,) = await load_own_cards(self.mia)
         pdf = await records.read_blob(self.mia, card.require_content().blob)
         (self.documents / "report card.pdf").write_bytes(pdf)
-        await records.save_record(self.staff, SchemeConflictClosed(), course=group, slot=1)
+        await records.save_record(self.staff, ConflictClosed(), course=group, slot=1)
 
     async def _end_year(self) -> None:
         admin, staff, here = self.admin, self.staff, self.course

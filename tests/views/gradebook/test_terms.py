@@ -165,11 +165,13 @@ def test_replaced_term_choices_are_shown_and_restored(open_app) -> None:
     omar.run(set_staff(session, course=course, people=(session.person.number, ines.person.number)))
     omar.run(save_item_rule(ines, course, replace(item.rule, term=spring.id)))
     omar.run(store_scheme(session, course, replace(book.scheme, missing_as_zero=True), book.scheme_record))
-    omar.wait_for_text("were replaced: Term of Participation.")
+    omar.wait_for_text("was replaced by an edit of an older copy: Grading scheme")
 
-    omar.choose_menu_item("gradebook.conflict", "gradebook.conflict.restore")
+    omar.press("course.replaced_versions")
+    assert "Term of Participation" in omar.visible_text(omar.find("replaced_versions"))
+    omar.press("replaced_versions.ok")
     omar.press("grade_changes.ok")
-    omar.wait_until(lambda: "were replaced" not in omar.visible_text())
+    omar.wait_until(lambda: "was replaced" not in omar.visible_text())
     scheme = omar.run(load_scheme(session, course))
     assert (scheme.rule_for(item.id).term, scheme.missing_as_zero) == (spring.id, True)
 

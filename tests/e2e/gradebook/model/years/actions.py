@@ -323,6 +323,40 @@ class SetCoefficient(Action):
 
 
 @dataclass(frozen=True)
+class NameQuiz(Action):
+    """Change the title of a course's quiz draft, which is never published."""
+
+    course: Course
+    title: str
+
+
+RecordEdit = ChangeSettings | SetCoefficient | NameQuiz
+"""Each of these types saves one record of its course whole."""
+
+
+@dataclass(frozen=True)
+class FallBehind(Action):
+    """A teacher's laptop misses her work at school. She edits on it, is refused Issue all, and reconnects.
+
+    Attributes:
+        is_home_first: She edits at home before she does at school, but the laptop still syncs last.
+    """
+
+    course: Course
+    at_school: tuple[RecordEdit | Grade, ...]
+    at_home: tuple[RecordEdit, ...]
+    is_home_first: bool
+
+
+@dataclass(frozen=True)
+class ReviewReplaced(Action):
+    """A teacher restores the replaced edits of these types, and dismisses the others."""
+
+    course: Course
+    restored: tuple[type[RecordEdit], ...]
+
+
+@dataclass(frozen=True)
 class TakeAttendance(Action):
     """Mark today's lesson."""
 

@@ -1,6 +1,7 @@
 """Compares what each person's app shows and can decrypt with the oracle."""
 
 import zipfile
+from collections import Counter
 from contextlib import suppress
 
 from lms_desktop.client.attendance.register import load_attendance
@@ -285,3 +286,11 @@ async def check_documents(driver: Driver, oracle: Oracle) -> None:
         referrals = [f"year archive {driver.years[year].name}" for year in oracle.archived]
         gaps = [gap for gap in omissions if not any(referral in gap for referral in referrals)]
         expect(f"gaps in the archive of {student}", gaps, [])
+
+
+async def check_lost_edits(driver: Driver, oracle: Oracle, years: tuple[int, ...]) -> None:
+    """Every edit that was lost must be offered to its teacher, and nothing else."""
+    for course in (course for year in years for course in oracle.courses(year)):
+        offered = Counter(edit for edit, _version in await driver.load_replaced(course))
+        lost = Counter(oracle.books[course].lost_edits.values())
+        assert offered == lost, f"replaced edits in {course} are {list(offered)}, not {list(lost)}"

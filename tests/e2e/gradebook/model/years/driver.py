@@ -24,10 +24,16 @@ from lms_desktop.client.courses import copy, years
 from lms_desktop.client.courses.course import add_assignment, create_course, list_courses
 from lms_desktop.client.courses.scheme import load_latest_scheme
 from lms_desktop.client.courses.terms import load_terms, new_term, save_terms
-from lms_desktop.client.errors import ClientError, InvalidInputError
+from lms_desktop.client.errors import ClientError, InvalidInputError, SchoolOfflineError
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.gradebook import editing, settings
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.replaced_versions import (
+    ReplacedVersion,
+    dismiss_version,
+    load_replaced_versions,
+    restore_version,
+)
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.key_sharing import hand_over
@@ -37,6 +43,7 @@ from lms_desktop.client.machines.year_archives import list_year_files
 from lms_desktop.client.people import people
 from lms_desktop.client.people.roster import importer
 from lms_desktop.client.people.roster.comparison import RosterOptions, RosterPlan
+from lms_desktop.client.records import save_record
 from lms_desktop.client.report_cards import class_cards, issuing, signing
 from lms_desktop.client.report_cards.card_settings import save_card_style
 from lms_desktop.client.report_cards.closing import close_terms
@@ -50,9 +57,12 @@ from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.courses import assignments, courses
 from lms_desktop.school.deadlines import from_local
+from lms_desktop.school.gradebook.gradebook import CourseScheme
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.machines.lifecycle import Void
+from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.report_cards.card_style import CardStyle
+from lms_desktop.school.report_cards.term_reports import SubjectCoefficient
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
 from lms_desktop.school.years import ALL_COURSES, SchoolYear
 from tests.e2e.gradebook.model.years import actions, classwork
@@ -429,24 +439,61 @@ class Driver:
         self._teachers[new] = self._teachers[old]
 
     @perform.register
-    async def _change_settings(self, action: actions.ChangeSettings) -> None:
-        teacher = self.teacher(action.course)
+    async def _edit_record(self, action: actions.RecordEdit) -> None:
+        await self._save_edit(self.teacher(action.course), action)
+
+    async def _save_edit(self, teacher: Session, action: actions.RecordEdit) -> None:
         course_id = self.course_ids[action.course]
-        weights = tuple(
-            TermWeight(self.terms[Term(action.course.year, number)].id, 100 * weight)
-            for number, weight in enumerate(action.term_weights)
-        )
-        version, scheme = await load_latest_scheme(teacher, course_id)
-        scheme = structs.replace(
-            scheme, equal_terms=False, term_weights=weights, missing_as_zero=action.missing_as_zero
-        )
-        await settings.save_scheme(teacher, course=course_id, scheme=scheme, replaces=version)
+        match action:
+            case actions.SetCoefficient():
+                await issuing.set_coefficient(teacher, course=course_id, coefficient=action.coefficient)
+            case actions.NameQuiz():
+                await save_record(teacher, QuizDraft(action.title), course=course_id, slot=1)
+            case actions.ChangeSettings():
+                weights = tuple(
+                    TermWeight(self.terms[Term(action.course.year, number)].id, 100 * weight)
+                    for number, weight in enumerate(action.term_weights)
+                )
+                version, scheme = await load_latest_scheme(teacher, course_id)
+                scheme = structs.replace(
+                    scheme, equal_terms=False, term_weights=weights, missing_as_zero=action.missing_as_zero
+                )
+                await settings.save_scheme(teacher, course=course_id, scheme=scheme, replaces=version)
+
+    async def load_replaced(self, course: Course) -> list[tuple[actions.RecordEdit, ReplacedVersion]]:
+        """Return what a course's teacher is offered, each with the edit that it stands for."""
+        versions = await load_replaced_versions(self.teacher(course), self.course_ids[course])
+        return [(_as_edit(course, version), version) for version in versions]
 
     @perform.register
-    async def _set_coefficient(self, action: actions.SetCoefficient) -> None:
-        await issuing.set_coefficient(
-            self.teacher(action.course), course=self.course_ids[action.course], coefficient=action.coefficient
-        )
+    async def _fall_behind(self, action: actions.FallBehind) -> None:
+        async def work_at_school() -> None:
+            for edit in action.at_school:
+                await self.perform(edit)
+
+        course = action.course
+        laptop = await self._pack_laptop()
+        if not action.is_home_first:
+            await work_at_school()
+        away = await self._take_home(laptop, self.teacher(course))
+        term = self.terms[Term(course.year, 0)]
+        sheet = await issuing.load_term_sheet(away, course=self.course_ids[course], term=term)
+        with pytest.raises(SchoolOfflineError):
+            await issuing.issue_reports(away, sheet, [])
+        for edit in action.at_home:
+            await self._save_edit(away, edit)
+        if action.is_home_first:
+            laptop.stop()
+            await self.school.nodes[0].restart()
+            await wait_for_quorum(self.admin, True)
+            await work_at_school()
+        await self._bring_back(laptop, away)
+
+    @perform.register
+    async def _review_replaced(self, action: actions.ReviewReplaced) -> None:
+        for edit, version in await self.load_replaced(action.course):
+            decide = restore_version if isinstance(edit, action.restored) else dismiss_version
+            await decide(self.teacher(action.course), version)
 
     @perform.register
     async def _grade(self, action: actions.Grade) -> None:
@@ -468,6 +515,13 @@ class Driver:
     @asynccontextmanager
     async def _without_quorum(self, teacher: Session) -> AsyncIterator[Session]:
         """Yield a teacher's session on the only computer that is on. Afterwards, her changes have synced."""
+        laptop = await self._pack_laptop()
+        away = await self._take_home(laptop, teacher)
+        yield away
+        await self._bring_back(laptop, away)
+
+    async def _pack_laptop(self) -> DemoNode:
+        """Return the laptop, which has caught up and is switched off."""
         if self._laptop is None:
             self._laptop = create_laptop_node(self.school)
             await join_laptop(self._laptop, self.school, self.admin)
@@ -479,12 +533,17 @@ class Driver:
             return (await laptop.status()).applied >= applied
 
         await eventually(has_caught_up)
-        for node in (laptop, *self.school.nodes):
+        laptop.stop()
+        return laptop
+
+    async def _take_home(self, laptop: DemoNode, teacher: Session) -> Session:
+        for node in self.school.nodes:
             node.stop()
         await laptop.restart()
-        away = await sign_in(self.school, teacher.person.username, laptop)
-        yield away
-        for node in self.school.nodes:
+        return await sign_in(self.school, teacher.person.username, laptop)
+
+    async def _bring_back(self, laptop: DemoNode, away: Session) -> None:
+        for node in (*self.school.nodes, laptop):
             await node.restart()
         await wait_for_quorum(away, True)
         await settle_outbox(away)
@@ -624,6 +683,18 @@ class Driver:
         with suppress(ClientError):
             await self.perform(action.action)
             raise AssertionError("the school did not refuse this")
+
+
+def _as_edit(course: Course, version: ReplacedVersion) -> actions.RecordEdit:
+    match version.replaced:
+        case SubjectCoefficient(coefficient):
+            return actions.SetCoefficient(course, coefficient)
+        case QuizDraft(title):
+            return actions.NameQuiz(course, title)
+        case CourseScheme(scheme):
+            weights = tuple(each.weight // 100 for each in scheme.term_weights)
+            return actions.ChangeSettings(course, weights, scheme.missing_as_zero)
+    raise AssertionError(f"replaced edits include {version.name}, which nobody edited twice")
 
 
 async def _release_drafts(teacher: Session, assignment_id: int) -> None:

@@ -135,6 +135,8 @@ class Book:
         submitted: The assignments that have received work, even if it has since been erased.
         issuers: The teacher who issued each of `reports`.
         bases: The total and weight of each term when each of `reports` was issued.
+        last_edits: The edit of each type that applies now.
+        lost_edits: Those that were replaced unseen. The teacher must be told until she has reviewed them.
     """
 
     assignments: tuple[Assignment, ...] = ()
@@ -147,6 +149,8 @@ class Book:
     issuers: dict[tuple[Term, str], str] = field(default_factory=dict)
     bases: dict[tuple[Term, str], list[Weighted]] = field(default_factory=dict)
     coefficient: int = 100
+    last_edits: dict[type, actions.RecordEdit] = field(default_factory=dict)
+    lost_edits: dict[type, actions.RecordEdit] = field(default_factory=dict)
 
     def work_for(self, assignment: Assignment) -> dict[str, str]:
         """Return what each student submitted."""
@@ -547,6 +551,34 @@ class Oracle:
         book = self.books[action.course]
         book.term_weights = action.term_weights
         book.missing_as_zero = action.missing_as_zero
+        book.last_edits[type(action)] = action
+
+    @apply.register
+    def _name_quiz(self, action: actions.NameQuiz) -> None:
+        self.books[action.course].last_edits[type(action)] = action
+
+    @apply.register
+    def _fall_behind(self, action: actions.FallBehind) -> None:
+        """The later edit of a record applies. The other is lost, unless it had been undone."""
+        book = self.books[action.course]
+        seen = dict(book.last_edits)
+        sides = (action.at_school, action.at_home)
+        earlier, later = sides[::-1] if action.is_home_first else sides
+        for edit in earlier:
+            self.apply(edit)
+        for kind, edit in book.last_edits.items():
+            if edit != seen.get(kind) and any(isinstance(each, kind) for each in later):
+                book.lost_edits[kind] = edit
+        for edit in later:
+            self.apply(edit)
+
+    @apply.register
+    def _review_replaced(self, action: actions.ReviewReplaced) -> None:
+        book = self.books[action.course]
+        for edit in book.lost_edits.values():
+            if isinstance(edit, action.restored):
+                self.apply(edit)
+        book.lost_edits.clear()
 
     @apply.register
     def _grade(self, action: actions.Grade) -> None:
@@ -608,6 +640,7 @@ class Oracle:
     @apply.register
     def _set_coefficient(self, action: actions.SetCoefficient) -> None:
         self.books[action.course].coefficient = action.coefficient
+        self.books[action.course].last_edits[type(action)] = action
 
     @apply.register
     def _sign_cards(self, action: actions.SignCards) -> None:

@@ -74,6 +74,10 @@ async def play(driver: Driver, oracle: Oracle, story: Iterable[actions.Action]) 
         match action:
             case actions.Check(years):
                 await checks.check_years(driver, oracle, years)
+                await checks.check_lost_edits(driver, oracle, years)
+            case actions.FallBehind(course):
+                await driver.run(action)
+                await checks.check_lost_edits(driver, oracle, (course.year,))
             case actions.CheckDocuments():
                 await checks.check_documents(driver, oracle)
             case _:

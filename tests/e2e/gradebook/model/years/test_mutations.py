@@ -8,7 +8,9 @@ import pytest
 
 from tests.support.mutations import read_module, run_with_fault
 
-SIMULATION = "tests/e2e/gradebook/model/years/test_years.py::test_three_years_match_the_oracle"
+_TESTS = "tests/e2e/gradebook/model/years/test_years.py"
+SIMULATION = f"{_TESTS}::test_three_years_match_the_oracle"
+LAPTOP_SIMULATION = f"{_TESTS}::test_every_edit_that_a_stale_laptop_loses_is_reported[0]"
 
 
 class Fault(NamedTuple):
@@ -104,3 +106,11 @@ def test_every_fault_matches_its_source() -> None:
 def test_the_simulation_notices_a_fault(tmp_path: Path, fault: Fault) -> None:
     output = run_with_fault(tmp_path, fault.module, fault.old, fault.new, SIMULATION, f"--seed={fault.seed}")
     assert re.search(f"AssertionError: {fault.difference}", output)
+
+
+@pytest.mark.slow
+def test_the_simulation_notices_an_edit_that_is_replaced_silently(tmp_path: Path) -> None:
+    output = run_with_fault(
+        tmp_path, "client/records.py", "if content.names_base():", "if False:", LAPTOP_SIMULATION
+    )
+    assert "AssertionError: replaced edits in" in output
