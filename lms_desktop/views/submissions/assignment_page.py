@@ -196,6 +196,7 @@ class AssignmentPage(Page):
         self._header = wrap_layout(header)
         scroll = ScrollPage(self._header, self._columns, self._steps, None, gap=16, width=MAX_PAGE_WIDTH)
         self._body = scroll.body
+        self.submit_panel.committed.connect(lambda: scroll.verticalScrollBar().setValue(0))  # to the receipt
         content = ContentWithNotices(scroll, *banners)
         self.set_content(wrap_layout(vbox(content, self.submit_panel.submit_bar, gap=0, stretch=0)))
 

@@ -103,6 +103,7 @@ class ReceiptBox(QWidget):
             same = before is not None and before.receipt.short_code == card.receipt.short_code
             card.set_expanded(same and before.is_expanded)
             self._card_layout.addWidget(card)
+            card.show()  # now, so that a screen reader can go to it
         self.card_changed.emit()
         if card is not None and (self._reads_next_card or is_being_read):
             self._reads_next_card = False

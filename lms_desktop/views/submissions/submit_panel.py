@@ -50,6 +50,7 @@ class SubmitPanel(Card):
     The owning page must add the `receipt` widget to its layout, and put `submit_bar` outside its scroll area.
     """
 
+    committed = Signal()
     input_changed = Signal()
     """Emitted when `is_typing` or `is_reviewing` may have changed."""
 
@@ -465,6 +466,7 @@ class SubmitPanel(Card):
         )
         if item.state in (ItemState.ACCEPTED, ItemState.DURABLE):
             self.receipt.read_when_loaded()
+            self.committed.emit()
             if typed_digest:
                 await self.context.workspaces.typed_answer(self._assignment).clear(typed_digest)
         self._pending_item = None

@@ -26,7 +26,7 @@ def choose_files(
 
 
 def test_of_thirty_photos_only_those_in_view_get_thumbnails(open_app, scenario, tmp_path: Path) -> None:
-    zofia = choose_files(open_app, scenario, tmp_path, photos(30, (400, 300)))
+    zofia = choose_files(open_app, scenario, tmp_path, photos(30, (800, 600)))
     tiles = zofia.find("submission.files")
     first, *_others, last = (entry.file.sha256 for entry in tiles.rows.rows)
     zofia.wait_until(lambda: first in tiles.thumbnails)
