@@ -2,21 +2,35 @@
 
 import argparse
 import getpass
+import sqlite3
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
+from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 
 from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.keys.key_chain import open_key_chain
 from lms_desktop.client.machines import repair_summary as texts
 from lms_desktop.client.machines.repair import Repair, RepairKeys, find_drives
 from lms_desktop.client.machines.repair_summary import RepairSummary
+from lms_desktop.client.people.recovery_kit import parse_recovery_key
 from lms_desktop.i18n import _
 from lms_desktop.node.machine.identity import start_boot
+from lms_desktop.node.recovery.installation import STAGING_FOLDER
 from lms_desktop.node.recovery.repair import RepairService, RepairSite
+from lms_desktop.node.storage.database import connect_reader
+from lms_desktop.node.storage.log_storage import LEDGER_FILE
 from lms_desktop.protocol.repair import History
+from lms_desktop.school.courses.courses import list_key_generations
+from lms_desktop.school.courses.key_holders import list_course_keys
 from lms_desktop.school.deadlines import load_zone
+from lms_desktop.school.machines.lifecycle import get_school
+from lms_desktop.school.people.recovery_kit import get_course_kit
+from lms_desktop.trust.keyring import kit_id
+from lms_desktop.trust.primitives import EncryptionKey
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -121,6 +135,8 @@ async def rehearse(
 ) -> RepairSummary:
     """Take every step of a repair but the last, from one backup, with no node and no network.
 
+    The summary's warnings also name the courses whose keys the kit does not open.
+
     Args:
         folder: An empty folder with room for the whole school. The caller deletes it.
         backup: The backup's index.
@@ -135,6 +151,33 @@ async def rehearse(
     try:
         await repair.search(None, use_network=False)
         (history,) = await repair.list_histories()
-        return await repair.prepare(history)
+        summary = await repair.prepare(history)
+        with closing(connect_reader(folder / STAGING_FOLDER / LEDGER_FILE)) as db:
+            locked = list(_describe_locked_courses(db, parse_recovery_key(recovery_key).encryption))
+        return replace(summary, warnings=(*summary.warnings, *locked))
     finally:
         await service.close()
+
+
+def _describe_locked_courses(db: sqlite3.Connection, kit: EncryptionKey) -> Iterator[str]:
+    """Unwrap every course's keys as a hand-over would, and yield a line for each course where that fails."""
+    (school,) = get_school(db)
+    for course in list_course_keys(db):
+        generations = list_key_generations(db, course.course)
+        (needed,) = get_course_kit(db, course.course)
+        if needed.encryption != kit.public:
+            text = _(
+                "This kit does not open “{course}”. Keep the kit with the Kit ID {id} until an instructor of "
+                "the course has confirmed the new kit, and you have made another backup."
+            )
+            yield text.format(course=course.title, id=kit_id(needed.encryption))
+            continue
+        wrapped = {
+            row.generation: (row.wrapped_for_parent, kit)
+            for row in generations
+            if row.parent_generation == needed.generation
+        }
+        chain = open_key_chain(school.cluster_id, course.course, generations, wrapped)
+        if chain.error is not None or course.generation not in chain.keys:
+            text = _("The key of “{course}” is damaged. Keep your earlier backups, and hand over the course.")
+            yield text.format(course=course.title)
