@@ -11,7 +11,8 @@ import contextlib
 import errno
 import secrets
 import shutil
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
+from enum import IntEnum
 from itertools import chain
 from pathlib import Path
 from typing import Protocol
@@ -31,11 +32,25 @@ _DAY_MS = 86_400_000
 FORMER_KIT_RETENTION_MS = 90 * _DAY_MS
 
 
+class Lineage(IntEnum):
+    """How the log in an existing backup relates to the log that is being backed up."""
+
+    ANCESTOR = 0
+    """The new log has all of its entries."""
+    DISCARDED = 1
+    """It has other entries, which an administrator has decided against. It is the first to be pruned."""
+    DIVERGENT = 2
+    """It has other entries, and may be their only copy. It is never pruned."""
+
+
 class Destination(Protocol):
     """Where a backup is written. Every method may raise `BackupError` or `OSError`."""
 
     def read_indexes(self) -> Iterator[bytes]:
         """Yield the serialised indexes of the existing backups, most up to date first."""
+
+    def set_lineages(self, lineages: Mapping[bytes, Lineage]) -> None:
+        """Name, by their heads, the existing backups that are not ancestors of the new one."""
 
     def require_space(self, needed: int) -> None:
         """Raise `BackupFolderFullError` unless this many bytes are free."""
@@ -81,11 +96,17 @@ class _Folder:
         self._refresh_lock = refresh_lock
         self._keep = keep
         self._reuse_unchanged = reuse_unchanged
+        self._lineages: Mapping[bytes, Lineage] = {}
+        self._compared: set[bytes] = set()  # The heads that the writer has seen.
 
     def read_indexes(self) -> Iterator[bytes]:
         for listing in folders.list_backups(self._school_dir):
             if listing.header is not None:
+                self._compared.add(listing.header.head)
                 yield folders.read_signed_index(listing.path)[0]
+
+    def set_lineages(self, lineages: Mapping[bytes, Lineage]) -> None:
+        self._lineages = lineages
 
     def require_space(self, needed: int) -> None:
         free = shutil.disk_usage(self._school_dir).free
@@ -122,6 +143,7 @@ class _Folder:
 
     def commit(self, raw_index: bytes) -> Path:
         index = layout.decode_index(raw_index)
+        self._compared.add(index.header.head)
         sync_directories(self._school_dir)
         self._refresh_lock()
         path = self._find_identical(index) if self._reuse_unchanged else None
@@ -137,13 +159,24 @@ class _Folder:
             self._prune(path, index.header, self._keep)
         return path
 
+    def _lineage_of(self, listing: folders.BackupListing) -> Lineage:
+        if listing.header is None:
+            return Lineage.ANCESTOR
+        if listing.header.head not in self._compared:  # A faulty drive may return an index only sometimes.
+            return Lineage.DIVERGENT
+        return self._lineages.get(listing.header.head, Lineage.ANCESTOR)
+
+    def _list_by_lineage(self) -> list[folders.BackupListing]:
+        """List ancestors first. Otherwise a longer log of another history would push out the school's own."""
+        return sorted(folders.list_backups(self._school_dir), key=self._lineage_of)
+
     def _find_identical(self, index: BackupIndex) -> Path | None:
         """Return the most up-to-date backup if it differs from this one only in its ID and time of day.
 
         One from an earlier day is not reused, so that backups with erased data expire during holidays too.
         """
         header = index.header
-        for latest in folders.list_backups(self._school_dir)[:1]:
+        for latest in self._list_by_lineage()[:1]:
             if latest.header is None or latest.header.created // _DAY_MS != header.created // _DAY_MS:
                 return None
             is_same = replace(latest.header, id=header.id, created=header.created) == header
@@ -154,13 +187,15 @@ class _Folder:
     def _prune(self, newest: Path, header: layout.BackupHeader, keep: int) -> None:
         """Delete all but the `keep` most up-to-date backups, then any unreferenced parts.
 
+        Divergent backups are kept as well, and do not count.
         Only good backups count against a good one, and none is deleted unless `newest` is good.
         No part is deleted while there is an index whose parts are unknown.
         """
-        listings = folders.list_backups(self._school_dir)
+        listings = self._list_by_lineage()
+        divergent = {listing.path for listing in listings if self._lineage_of(listing) is Lineage.DIVERGENT}
         readable = [listing.path for listing in listings if listing.header is not None]
         good = [listing.path for listing in listings if not listing.problem]
-        kept = {newest, *readable[:keep]}
+        kept = {newest, *readable[:keep], *divergent}
         kept.update(good[:keep] if newest in good else good)
         kept.update(_last_backups_of_former_kits(listings, header))
         for path in readable:

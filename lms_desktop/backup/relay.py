@@ -17,12 +17,12 @@ import secrets
 import socket
 import struct
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from enum import IntEnum
 from pathlib import Path
 from typing import Final
 
-from lms_desktop.backup.destination import Destination
+from lms_desktop.backup.destination import Destination, Lineage
 from lms_desktop.backup.errors import BackupCancelledError
 from lms_desktop.backup.format import MAX_INDEX_BYTES, BackupPart
 from lms_desktop.errors import translatable
@@ -43,6 +43,7 @@ class _Operation(IntEnum):
     CHECK_AND_MEND = 3
     WRITE_PART = 4
     COMMIT = 5
+    SET_LINEAGES = 6
 
 
 class RelayedDestination:
@@ -60,6 +61,9 @@ class RelayedDestination:
     def read_indexes(self) -> Iterator[bytes]:
         while raw := self._call(_Operation.NEXT_INDEX, b""):
             yield raw
+
+    def set_lineages(self, lineages: Mapping[bytes, Lineage]) -> None:
+        self._call(_Operation.SET_LINEAGES, encode(tuple(lineages.items())))
 
     def require_space(self, needed: int) -> None:
         self._call(_Operation.REQUIRE_SPACE, encode(needed))
@@ -132,6 +136,8 @@ class RelayServer:
                     response = next(indexes, b"")
                     if not response:
                         indexes = destination.read_indexes()
+                case _Operation.SET_LINEAGES:
+                    destination.set_lineages(dict(decode(tuple[tuple[bytes, Lineage], ...], data)))
                 case _Operation.REQUIRE_SPACE:
                     destination.require_space(decode(int, data))
                 case _Operation.CHECK_AND_MEND:

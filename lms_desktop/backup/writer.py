@@ -14,7 +14,7 @@ from typing import Final, Protocol
 from msgspec.structs import replace
 
 from lms_desktop.backup import format as layout
-from lms_desktop.backup.destination import Destination, open_folder, read_back_error
+from lms_desktop.backup.destination import Destination, Lineage, open_folder, read_back_error
 from lms_desktop.backup.errors import BackupError
 from lms_desktop.backup.folder import ProgressCallback
 from lms_desktop.backup.format import BackupHeader, BackupPart, PartKind
@@ -46,6 +46,9 @@ class BackupSource(Protocol):
     def trusts(self, machine_public: bytes) -> bool:
         """Return whether parts from an index signed with this key may be reused without decrypting them."""
 
+    def lineage_of(self, header: BackupHeader) -> Lineage:
+        """Return how an existing backup's log relates to this one."""
+
     def entries(self) -> Iterator[bytes]:
         """Yield the contents of the log parts, split at the same points every time."""
 
@@ -74,11 +77,15 @@ class BackupSource(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class WrittenBackup:
-    """A finished backup: its index path, its header, and the size of its newly written parts."""
+    """A finished backup: its index path, its header, and the size of its newly written parts.
+
+    `divergent` has the headers of the backups that were kept because their records are not in this one.
+    """
 
     path: Path
     header: BackupHeader
     new_bytes: int
+    divergent: tuple[BackupHeader, ...]
 
 
 def write_backup(
@@ -95,7 +102,8 @@ def write_backup(
     Args:
         journal: A local file that lets an interrupted backup resume.
         keep: How many of the school's most up-to-date backups to retain, or None to prune nothing.
-            Damaged backups never displace good ones, so up to `keep` of each remain.
+            Damaged backups never displace good ones, so up to `keep` of each remain. Backups that
+            have records which this one lacks are never pruned.
         reuse_unchanged: If a backup of the same UTC day has the same contents, verify it and return its path
             instead of adding one, which could push out an older one. The returned header still has the time
             of this call.
@@ -133,13 +141,14 @@ class _Writer:
         self._reusable: dict[bytes, BackupPart] = {}
         self._parts: dict[bytes, BackupPart] = {}
         self._new: list[BackupPart] = []
+        self._existing: list[BackupHeader] = []
         self._incomplete_blobs = 0
         self._files = FileTable()
         self._done = 0
         self._total = 0
 
     def write(self) -> WrittenBackup:
-        self._find_reusable_parts()
+        self._read_existing_backups()
         self._check_space()
         for content in self._source.entries():
             self._put(PartKind.ENTRIES, backup_parts.content_hash(content), content)
@@ -167,29 +176,43 @@ class _Writer:
         raw_index = self._sign_index(header)
         self._parts.clear()
         self._files = FileTable()
+        divergent = self._classify_existing_backups()
         path = self._destination.commit(raw_index)
         with contextlib.suppress(OSError):
             filesystem.remove(self._journal)
         self._progress(self._total, self._total)
-        return WrittenBackup(path, header, new_bytes)
+        return WrittenBackup(path, header, new_bytes, divergent)
 
     # --- Planning ---
 
-    def _find_reusable_parts(self) -> None:
-        """Collect the parts in trusted indexes and in the journal of an interrupted backup."""
+    def _read_existing_backups(self) -> None:
+        """Collect their headers, and the parts in trusted indexes and in an interrupted backup's journal."""
         for raw in self._destination.read_indexes():
             with contextlib.suppress(BackupError):  # The parts of an unusable backup are written again.
-                self._add_reusable_parts(layout.decode_index(raw))
+                self._add_existing_backup(layout.decode_index(raw))
         with contextlib.suppress(OSError, ValueError, WireError):  # the last line may be truncated
             for line in filesystem.read(self._journal).decode("ascii").splitlines():
                 kits, part = decode(tuple[tuple[Hash, ...], BackupPart], bytes.fromhex(line))
                 if self._has_all_kits(kits):
                     self._reusable[part.name] = part
 
-    def _add_reusable_parts(self, index: layout.BackupIndex) -> None:
+    def _add_existing_backup(self, index: layout.BackupIndex) -> None:
+        self._existing.append(index.header)
         if self._source.trusts(index.header.machine_public) and self._has_all_kits(index.header.kits):
             for part in index.parts:  # A later backup may have replaced a damaged part.
                 self._reusable.setdefault(part.name, part)
+
+    def _classify_existing_backups(self) -> tuple[BackupHeader, ...]:
+        """Tell the destination which backups are not ancestors, and return the divergent ones."""
+        lineages = {}
+        for header in self._existing:
+            lineage = self._source.lineage_of(header)
+            if lineage is not Lineage.ANCESTOR:
+                lineages[header.head] = lineage
+        # An app that was open during an update does not know this step. It then fails, but prunes nothing.
+        if lineages:
+            self._destination.set_lineages(lineages)
+        return tuple(header for header in self._existing if lineages.get(header.head) is Lineage.DIVERGENT)
 
     def _has_all_kits(self, kits: tuple[bytes, ...]) -> bool:
         return set(kits) >= set(self._source.header.kits)

@@ -36,6 +36,7 @@ from lms_desktop.backup.relay import TOKEN_VARIABLE, RelayedDestination
 from lms_desktop.backup.writer import WrittenBackup, write_backup, write_to
 from lms_desktop.cli import repair
 from lms_desktop.cli.backup_trial import run_trial
+from lms_desktop.cli.divergent_backups import compare_backups, compare_folder
 from lms_desktop.cli.reporting import (
     CommandReport,
     ExitError,
@@ -47,13 +48,13 @@ from lms_desktop.cli.reporting import (
 from lms_desktop.client.connection.node_client import NodeClient, is_listening
 from lms_desktop.client.errors import ClientError, NodeUnreachableError
 from lms_desktop.client.files.user_folder import open_user_folder
-from lms_desktop.client.machines.backup import summarize_contents
+from lms_desktop.client.machines.backup import format_isolation, head_of, summarize_contents
 from lms_desktop.client.machines.backup_trial import PROBLEMS_ADVICE, TrialReport
 from lms_desktop.client.machines.setup import SetupStatus, join_school
 from lms_desktop.client.people.recovery_kit import prepare_appointment
 from lms_desktop.errors import Text, as_text, decode_line, translatable
 from lms_desktop.i18n import _, format_integer, ngettext, set_language, set_language_from_environment
-from lms_desktop.node.backup import last_backup, plan
+from lms_desktop.node.backup import last_backup, lineage, plan
 from lms_desktop.node.backup.known_drives import require_known_drive
 from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.node.errors import NodeError
@@ -63,7 +64,7 @@ from lms_desktop.node.table_check import compare_with_replay, replace_with_repla
 from lms_desktop.node.upgrade import require_current
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.latest_values import REPAIR_WAIT_S, RepairValues
-from lms_desktop.protocol.local import BackupContents, BackupInfo, CompletedBackup
+from lms_desktop.protocol.local import BackupContents, BackupInfo, CompletedBackup, GetBackupState
 from lms_desktop.protocol.peers import BackupRecord
 from lms_desktop.protocol.startup import read_startup_status
 from lms_desktop.system.drives import is_on_own_disk
@@ -152,6 +153,11 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     backup.add_argument(
         "--new-drive", action="store_true", help=_("accept a drive that has not been at this path before")
     )
+    backup.add_argument(
+        "--discard-divergent",
+        action="store_true",
+        help=_("let the backups that have records which the school lacks expire like any others"),
+    )
     add_report_options(backup, has_dry_run=True)
     relay = subparsers.add_parser("relay")  # Only the node runs it. Without `help`, it is not listed.
     relay.add_argument("port", type=int)
@@ -232,13 +238,15 @@ def _switch_to_node_user(options: argparse.Namespace) -> None:
 
 
 def _backup(options: argparse.Namespace, progress: ProgressCallback) -> CompletedBackup:
-    backup = _write_backup(options, progress)
+    backup, source = _write_backup(options, progress)
     return CompletedBackup(
         backup.header.created,
         backup.path.name,
         summarize_contents(backup.header),
         backup.new_bytes,
         is_on_own_disk(options.folder, options.data),
+        source.is_isolated,
+        tuple(map(head_of, backup.divergent)),
     )
 
 
@@ -247,8 +255,9 @@ def _report_backup(options: argparse.Namespace) -> CommandReport:
     _switch_to_node_user(options)
     if options.dry_run:
         return _preview_backup(options)
+    progress: ProgressCallback = (lambda done, total: None) if options.json else _terminal_progress
     try:
-        backup = _write_backup(options, (lambda done, total: None) if options.json else _terminal_progress)
+        backup, source = _write_backup(options, progress)
     except BaseException:
         if sys.stderr.isatty():
             print(file=sys.stderr)  # End the progress line.
@@ -258,19 +267,25 @@ def _report_backup(options: argparse.Namespace) -> CommandReport:
         path=backup.path, contents=describe_contents(header.counts, header.index)
     )
     size = _("New data: {new_bytes} bytes.").format(new_bytes=format_integer(backup.new_bytes))
+    divergence = compare_backups(options.data, backup.divergent)
     result = {
         "file": str(backup.path),
         "new_bytes": backup.new_bytes,
         "contents": msgspec.structs.asdict(header.counts),
+        "divergent": [each.name for each in divergence.backups],
     }
     error = None
-    if header.counts.missing:
+    if divergence.backups:
+        error = ExitError(ExitStatus.INCOMPLETE, divergence.warning, hint=divergence.remedy)
+    elif header.counts.missing:
         error = ExitError(
             ExitStatus.INCOMPLETE,
             _("The backup was written, but some files are missing from it."),
             hint=_("Back up on a storage computer that has the files, or ask their authors for copies."),
         )
     lines = [*text.splitlines(), size]
+    if source.is_isolated:
+        lines.append(format_isolation(header.timestamp, source.zone))
     if is_on_own_disk(options.folder, options.data):
         lines.append(_("The backups are on this computer's own disk, and would be lost with it."))
     return CommandReport(result, lines, error)
@@ -287,24 +302,40 @@ def _preview_backup(options: argparse.Namespace) -> CommandReport:
     with contextlib.closing(LedgerSource(options.data, time.time_ns() // 1_000_000)) as source:
         counts = msgspec.structs.replace(source.header.counts, missing=source.missing)
         contents = describe_contents(counts, source.header.index)
-    result = {"file": None, "new_bytes": None, "contents": msgspec.structs.asdict(counts)}
+    result = {"file": None, "new_bytes": None, "contents": msgspec.structs.asdict(counts), "divergent": None}
     return CommandReport(result, [_("The backup would contain {contents}.").format(contents=contents)])
 
 
-def _write_backup(options: argparse.Namespace, progress: ProgressCallback) -> WrittenBackup:
+def _write_backup(
+    options: argparse.Namespace, progress: ProgressCallback
+) -> tuple[WrittenBackup, LedgerSource]:
+    """Return the backup, and its source, which is closed."""
     os.umask(BACKUP_UMASK)
     data_dir = options.data
     folder = options.folder.absolute()
     with _backing_up(data_dir) as source:
         keep = options.keep or plan.load(data_dir).retention_for(folder)
         require_known_drive(data_dir, folder, source.header.cluster_id, accept_new=options.new_drive)
+        if options.discard_divergent:
+            _discard_divergent(data_dir, folder)
         backup = write_backup(
             folder, source, data_dir / JOURNAL_FILE, progress, keep=keep, reuse_unchanged=not options.lines
         )
     _report_damage(data_dir, backup)
     if not is_on_own_disk(folder, data_dir):
         _record_as_latest(data_dir, backup)
-    return backup
+    return backup, source
+
+
+def _discard_divergent(data_dir: Path, folder: Path) -> None:
+    heads = [backup.head for backup in compare_folder(data_dir, folder).backups]
+    try:
+        lineage.discard(data_dir, heads)
+    except OSError as error:
+        raise BackupError(
+            translatable("Could not save the settings ({reason})", reason=error.strerror),
+            location=str(data_dir),
+        ) from error
 
 
 def _relay(options: argparse.Namespace, progress: ProgressCallback) -> int:
@@ -338,23 +369,33 @@ def _record_as_latest(data_dir: Path, backup: WrittenBackup) -> None:
 def _backing_up(data_dir: Path) -> Iterator[LedgerSource]:
     """Yield a snapshot of the school, with the autosaves that other machines hold."""
     require_current(data_dir)
-    missing_values = _repair_values(data_dir)
+    missing_values, is_isolated = _repair_values(data_dir)
     source = LedgerSource(data_dir, time.time_ns() // 1_000_000, is_stopped=not is_listening(data_dir))
     with contextlib.closing(source):
         source.missing += missing_values
+        source.is_isolated = is_isolated
         yield source
 
 
-def _repair_values(data_dir: Path) -> int:
-    """Let a running node fetch the autosaves that it lacks, and return how many it could not get."""
+def _repair_values(data_dir: Path) -> tuple[int, bool]:
+    """Let a running node fetch the autosaves that it lacks.
+
+    Returns:
+        How many it could not get, and whether there are storage nodes that it could not ask.
+    """
+
+    async def repair_values(link: NodeClient) -> tuple[int, bool]:
+        missing = await link.call(RepairValues(), timeout_s=REPAIR_WAIT_S + link.timeouts.call_s)
+        return missing, (await link.call(GetBackupState())).is_isolated
+
     if not is_listening(data_dir):
-        return 0
+        return 0, False
     with contextlib.closing(NodeClient(data_dir)) as link:
         link.start()
         try:
-            return asyncio.run(link.call(RepairValues(), timeout_s=REPAIR_WAIT_S + link.timeouts.call_s))
+            return asyncio.run(repair_values(link))
         except ClientError:  # A node in trouble is no reason to go without a backup.
-            return 1
+            return 0, True
 
 
 def _list(options: argparse.Namespace, _progress: ProgressCallback) -> list[BackupInfo]:
@@ -370,7 +411,16 @@ def _list(options: argparse.Namespace, _progress: ProgressCallback) -> list[Back
             summary = backup.problem or f"{header.school}: {describe_contents(header.counts, header.index)}"
         if not options.lines:
             print(f"{backup.path.name}\n  {summary}")
+    if not options.lines:
+        _print_divergence(options)
     return backups
+
+
+def _print_divergence(options: argparse.Namespace) -> None:
+    divergence = compare_folder(options.data, options.folder.absolute())
+    if divergence.backups:
+        print(divergence.warning, *(backup.name for backup in divergence.backups), sep="\n  ")
+        print(divergence.remedy)
 
 
 def _backup_to_check(options: argparse.Namespace) -> Path:
@@ -388,6 +438,7 @@ def _test(options: argparse.Namespace, _progress: ProgressCallback) -> TrialRepo
         )
     report = run_trial(path, getpass.getpass(_("Key from the recovery kit: ")), options.temp, print)
     print(report.summary, *report.problems, sep="\n")
+    _print_divergence(options)
     if report.problems:
         raise BackupError(_(PROBLEMS_ADVICE))
     print(translatable("{name} is intact.", name=path.name))
@@ -404,6 +455,7 @@ def _check(options: argparse.Namespace, progress: ProgressCallback) -> Text:
                 message=message, contents=describe_contents(header.counts, header.index)
             )
         )
+        _print_divergence(options)
     return message
 
 

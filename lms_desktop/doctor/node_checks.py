@@ -494,6 +494,9 @@ async def check_backup(link: NodeClient, *, is_required: bool = False) -> list[F
         ]
     if problem := await _backup_folder_problem(link):
         return [Finding("backup", Health.FAULT, problem, _("Check the backup folder, then run a backup."))]
+    if state.divergent:
+        problem = _("The backup folder has records that the school lacks.")
+        return [Finding("backup", Health.FAULT, problem, _("Open Backups, and repair or discard them."))]
     if local_backup.is_on_own_disk:
         return [
             Finding(

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from lms_desktop import __version__
 from lms_desktop.node.app_service import AppService
 from lms_desktop.node.backup.last_backup import LastBackupTracker
+from lms_desktop.node.backup.readiness import BackupReadiness
 from lms_desktop.node.backup.scheduler import BackupScheduler
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.consensus.host import RaftHost
@@ -125,7 +126,10 @@ class ClusterMember:
         )
         boot_monitor = BootMonitor(local_machine, host, majority_rollback, restart)
         rollback_check = RollbackCheck(local_machine, host, replication_server, restart)
-        epoch_notifier = EpochNotifier(local_machine, host, notices, lifecycle, majority_rollback)
+        use_mdns = options.is_discovery_enabled(local_machine.cluster.discovery)
+        epoch_notifier = EpochNotifier(
+            local_machine, host, notices, lifecycle, majority_rollback, use_mdns=use_mdns
+        )
         rebuilder = RebuildCoordinator(local_machine, host, gossip)
         source = DataFolderSource(local_machine, host, replication_server)
         self.for_repair = RunningMember(
@@ -135,7 +139,6 @@ class ClusterMember:
         self._membership = membership = MembershipManager(local_machine, host, gossip, app_service.proposals)
         removal = RemovalMonitor(local_machine, host, notices, lifecycle)
         JoinServer(host, app_service.proposals)
-        use_mdns = options.is_discovery_enabled(local_machine.cluster.discovery)
         address_tracker = AddressTracker(
             local_machine, host, membership, options.advertised_host, use_mdns=use_mdns
         )
@@ -143,15 +146,11 @@ class ClusterMember:
         last_backup = LastBackupTracker(
             local_machine.folder, host.machine, storage.db, transport, clock.utc_ms
         )
+        readiness = BackupReadiness(
+            local_machine.folder, host, lifecycle, app_service.latest_values, self.status
+        )
         backups = BackupScheduler(
-            local_machine.folder,
-            clock.utc_ms,
-            host.alarms,
-            last_backup,
-            lambda: (
-                lifecycle.state.is_excluded or ledger.outdated
-            ),  # A stale backup would pass for a fresh one.
-            server,
+            local_machine.folder, clock.utc_ms, host.alarms, last_backup, readiness, server
         )
 
         self._sleep_inhibitor = SleepInhibitor()

@@ -198,10 +198,13 @@ class Alarm(Enum):
     RECOVERED_ELSEWHERE = _AlarmSpec(
         "recovered_elsewhere",
         N_(
-            "The school was recovered from “{machine}” on {day} without this computer. Work saved here "
-            "will not sync."
+            "The school was repaired on “{machine}” on {day} without this computer. Work saved here does not "
+            "reach that computer."
         ),
-        REJOIN_REMEDY,
+        N_(
+            "To follow that repair, add this computer again with a new provisioning file (lms-desktop admin "
+            "join FILE). If that was only a trial, turn that computer off, and choose Repair the school here."
+        ),
     )
     NEWER_RECORDS = _AlarmSpec(
         "newer_records",
@@ -212,7 +215,7 @@ class Alarm(Enum):
         N_(
             "Leave this computer on. To bring its records back, choose Repair the school on that computer. "
             "If they were left out on purpose, confirm with Repair the school here. If that was only a "
-            "trial, turn that computer off."
+            "trial, turn that computer off first."
         ),
     )
     EPOCH_CONFLICT = _AlarmSpec(
@@ -407,6 +410,8 @@ PEER_COMPARISON_ALARMS: Final = frozenset(
     (Alarm.STATE_DIVERGED, Alarm.VOTERS_SPLIT, Alarm.LOG_DIVERGED, Alarm.FORK, Alarm.STRANDED)
 )
 """Alarms raised by comparing with peers. After a majority rollback they blame the wrong machines."""
+LEFT_OUT_ALARMS: Final = (Alarm.RECOVERED_ELSEWHERE, Alarm.NEWER_RECORDS)
+"""The school was repaired elsewhere, and the machine has not followed. Every user is warned."""
 HALTING_ALARMS: Final = (Alarm.HALTED, Alarm.STATE_DIVERGED, Alarm.UNAUTHORISED_ERASURE, Alarm.UNVERIFIED_LOG)
 """The machine has stopped because its own records are damaged, and accepts no new changes."""
 DAMAGE_ALARMS: Final = (*HALTING_ALARMS, Alarm.SOLE_LEDGER_CORRUPT)

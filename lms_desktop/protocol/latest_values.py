@@ -167,6 +167,5 @@ class RepairValues(Request[Count]):
 
     The node then commits its tables, so that the backup includes every change that it has acknowledged.
 
-    Responds with how many are still missing: at least 1 if the storage nodes could not be asked. Only a
-    storage node copies values that have blobs.
+    Responds with how many are known to be still missing. Only a storage node copies values that have blobs.
     """

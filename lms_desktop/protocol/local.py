@@ -26,6 +26,7 @@ from lms_desktop.errors import Text, translatable
 from lms_desktop.i18n import _
 from lms_desktop.protocol.alarms import (
     DAMAGE_ALARMS,
+    LEFT_OUT_ALARMS,
     PEER_COMPARISON_ALARMS,
     REPAIR_REMEDY,
     STORAGE_ALARMS,
@@ -39,7 +40,7 @@ from lms_desktop.protocol.tutor import AnswerUpdate, DocumentStatuses, MessageTe
 from lms_desktop.trust.envelope import SignedAttestation
 from lms_desktop.trust.genesis import FirstMachine
 from lms_desktop.trust.signed import SignedRequest
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, WireError, decode, encode
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, Since, WireError, decode, encode
 
 R = TypeVar("R")
 
@@ -265,6 +266,11 @@ class NodeStatus(Extensible):
         return any(Capability.APPLY in active.alarm.disables for active in self._credible_alarms)
 
     @property
+    def is_left_out(self) -> bool:
+        """Whether the school was repaired elsewhere, and this machine is still in the earlier history."""
+        return any(map(self._has_alarm, LEFT_OUT_ALARMS))
+
+    @property
     def is_cut_off(self) -> bool:
         """Whether a missing `quorum` is this machine's own problem, and the school may be healthy."""
         return (
@@ -303,6 +309,11 @@ class NodeStatus(Extensible):
             return _(
                 "This computer has stopped syncing because its records may be damaged. Do not enter new work "
                 "here, and tell your administrator."
+            )
+        if self.is_left_out:
+            return _(
+                "The school was repaired on another computer, which does not receive the work that is saved "
+                "here. Tell your administrator."
             )
         if self.quorum_shortfall is None:
             return ""
@@ -978,12 +989,27 @@ class BackupContents(Extensible):
     missing: int
 
 
+class BackupHead(Record):
+    """The last entry of a backup's log. `name` is the file name of the backup's index."""
+
+    name: str
+    epoch: int
+    index: Count
+    head: Hash
+    timestamp_ms: int
+
+
+BackupHeads = Annotated[tuple[BackupHead, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
+
+
 class CompletedBackup(Extensible):
     """A backup that was written and verified.
 
     Attributes:
         name: The file name of its index.
         is_on_own_disk: It is on the computer's own disk, so it would be lost with the computer.
+        was_isolated: `BackupState.is_isolated` at that time.
+        divergent: The folder's other backups that had records which this one lacks.
     """
 
     created_ms: int
@@ -991,6 +1017,8 @@ class CompletedBackup(Extensible):
     contents: BackupContents
     new_bytes: int
     is_on_own_disk: bool = False
+    was_isolated: Annotated[bool, Since(2)] = False
+    divergent: Annotated[BackupHeads, Since(2)] = ()
 
 
 class BackupProgress(Extensible):
@@ -1020,6 +1048,8 @@ class BackupState(Extensible):
         overdue: No machine has made a backup for two days. If there never was one, only the first storage
             node reports this.
         is_drive_unknown: The last attempt found another drive, which `BackUpToNewDrive` would accept.
+        is_isolated: The other storage nodes may have work that this machine knows nothing about.
+        divergent: Those of `completed.divergent` that `FindDivergentBackups` still returns.
     """
 
     folder: str
@@ -1034,6 +1064,8 @@ class BackupState(Extensible):
     last: SchoolBackup | None
     overdue: bool
     is_drive_unknown: bool = False
+    is_isolated: Annotated[bool, Since(2)] = False
+    divergent: Annotated[BackupHeads, Since(2)] = ()
 
 
 class GetBackupState(Request[BackupState]):
@@ -1054,6 +1086,22 @@ class BackupInfo(Extensible):
 
 class ListBackups(Request[Annotated[tuple[BackupInfo, ...], Meta(max_length=MAX_ARRAY_ITEMS)]]):
     """List the backups in the backup folder, most up to date first."""
+
+
+class FindDivergentBackups(Request[BackupHeads]):
+    """Return those of the backups that have records which the school lacks, unless they were discarded."""
+
+    SINCE = 2
+
+    backups: BackupHeads
+
+
+class DiscardBackups(AdminRequest):
+    """Let this machine prune these divergent backups as it writes new ones."""
+
+    SINCE = 2
+
+    backups: BackupHeads
 
 
 class ConfigureBackup(AdminRequest):

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from random import Random
 
+from lms_desktop.backup.destination import Lineage
 from lms_desktop.backup.format import BackedUpEntries, BackedUpEntry, BackupCounts, BackupHeader, extend_chain
 from lms_desktop.trust.manifest import Manifest, chunk_hash
 from lms_desktop.trust.primitives import EncryptionKey, SigningKey
@@ -25,6 +26,7 @@ class FakeSource:
         self.raw_manifests: list[bytes] = []
         self.chunks: dict[bytes, bytes] = {}
         self.lost: list[bytes] = []
+        self.discarded: set[bytes] = set()
         self.missing = 0
         self.is_damaged = False
         self._day = 0
@@ -65,6 +67,11 @@ class FakeSource:
 
     def trusts(self, machine_public: bytes) -> bool:
         return machine_public == self.key.public
+
+    def lineage_of(self, header: BackupHeader) -> Lineage:
+        if header.head == extend_chain(bytes(32), BackedUpEntries(1, tuple(self.rows[: header.index]))):
+            return Lineage.ANCESTOR
+        return Lineage.DISCARDED if header.head in self.discarded else Lineage.DIVERGENT
 
     def entries_bytes(self) -> int:
         return sum(len(row.payload) + 24 for row in self.rows)

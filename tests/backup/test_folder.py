@@ -107,7 +107,7 @@ def test_pruning_removes_old_backups_and_unreferenced_parts(tmp_path: Path) -> N
     for day in range(5):
         back_up(tmp_path, school, keep=2)
         school.next_day()
-        school.rows[-1] = replace(school.rows[-1], payload=random.Random(day).randbytes(200))
+        school.rows.append(replace(school.rows[-1], payload=random.Random(day).randbytes(200)))
     remaining = folders.list_backups(tmp_path / "share")
     assert len(remaining) == 2
     named = {part.hash.hex() for listing in remaining for part in folders.read_index(listing.path).parts}
@@ -139,6 +139,51 @@ def test_newer_backup_with_shorter_log_does_not_displace_others(tmp_path: Path) 
         back_up(tmp_path, behind, keep=2)
     assert folders.latest_backup(tmp_path / "share") == written
     folders.verify_backup(written, check_progress, RECOVERY)
+
+
+@pytest.mark.parametrize("lost_files", [1, 9], ids=["shorter", "longer"])
+def test_backups_with_records_that_the_log_lacks_stay_until_discarded(
+    tmp_path: Path, lost_files: int
+) -> None:
+    before = source_with_files(2)
+    for seed in range(lost_files):
+        before.add_file(100 + seed)
+    lost = back_up(tmp_path, before, keep=2)
+    school = source_with_files(2)
+
+    def next_backup() -> WrittenBackup:
+        school.next_day()
+        school.add_file(len(school.rows))
+        return back_up(tmp_path, school, keep=2)
+
+    written = [next_backup() for _ in range(4)]
+    assert written[-1].divergent == (lost.header,)
+    assert sorted(tmp_path.glob("share/*/*.list")) == [lost.path, written[-2].path, written[-1].path]
+    folders.verify_backup(lost.path, check_progress, RECOVERY)
+
+    school.discarded.add(lost.header.head)
+    latest = next_backup()
+    assert not latest.divergent
+    assert sorted(tmp_path.glob("share/*/*.list")) == [written[-1].path, latest.path]
+
+
+def test_a_backup_that_could_not_be_compared_is_not_pruned(tmp_path: Path) -> None:
+    """Its index is unreadable while the writer looks at the folder, and readable again before pruning."""
+    lost = back_up(tmp_path, source_with_files(1)).path
+    raw = lost.read_bytes()
+    for path in (lost, folders.index_copy_path(lost)):
+        path.write_bytes(b"")
+    school = source_with_files(0)
+    school.add_file(50)
+    school.add_file(51)
+    school.next_day()
+
+    def mend(done: int, total: int) -> None:
+        if not done:
+            lost.write_bytes(raw)
+
+    back_up(tmp_path, school, keep=1, progress=mend)
+    folders.verify_backup(lost, check_progress, RECOVERY)
 
 
 def test_damaged_backups_displace_only_each_other_and_expire_after_a_repair(tmp_path: Path) -> None:

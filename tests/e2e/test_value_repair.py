@@ -19,7 +19,7 @@ from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.node.latest_values.store import read_snapshot
 from lms_desktop.protocol.latest_values import RepairValues
-from lms_desktop.protocol.local import CatchUp
+from lms_desktop.protocol.local import CatchUp, GetBackupState
 from tests.e2e.lab import Classroom, has_blob, sign_in
 from tests.e2e.value_writers import writer
 from tests.support.async_tests import async_test
@@ -82,7 +82,8 @@ async def test_returning_node_brings_back_no_erased_or_expired_values(lab: Class
         return all(received.age_ms > 1000 for received in values)
 
     async def is_repaired() -> bool:
-        return await b.link.call(RepairValues()) == 0
+        missing = await b.link.call(RepairValues())
+        return missing == 0 and not (await b.link.call(GetBackupState())).is_isolated
 
     await eventually(has_expired)
     await b.restart()

@@ -37,7 +37,7 @@ def make_notifier(
     replica: LedgerReplica,
     alarms: AlarmRegistry,
     lifecycle: Lifecycle,
-    folder: Path = Path(),
+    folder: Path,
 ) -> EpochNotifier:
     """Create an `EpochNotifier` that only receives."""
     transport = SimpleNamespace(on_request=lambda request_type, handler: None)

@@ -18,6 +18,7 @@ from lms_desktop.node.machine.alarms import make_alarm
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import (
     BackupContents,
+    BackupHead,
     BackupProgress,
     BackupState,
     CompletedBackup,
@@ -208,6 +209,11 @@ async def administrator_screens(
     await wait_for_render(window)
     backups.show_state(BACKED_UP)
     camera.capture("backup-running", window)
+    missed = (BackupHead("backup-1.list", 1, 41_000, bytes(32), 1_794_400_000_000),)
+    backups.show_state(structs.replace(BACKED_UP, running=None, failed_ms=0, divergent=missed))
+    camera.capture("backup-divergent", window)
     trial = BackupTrialDialog(window, context, session.user_data)
-    trial.show_outcome(TrialReport("This backup restores Hill School.", ("Missing: Biology / Cells / Mia",)))
+    trial.show_outcome(
+        TrialReport("This backup restores Hill School.", ("Missing: Biology / Cells / Mia",)), missed
+    )
     await camera.capture_dialog("backup-test", window, trial)

@@ -1,19 +1,29 @@
 """Configuring, starting and inspecting this machine's backups. Changes require an administrator."""
 
+import asyncio
 import time
+from collections.abc import Sequence
+from pathlib import Path
 from typing import Final
 
+from lms_desktop.backup import folder as folders
+from lms_desktop.backup.errors import BackupError
 from lms_desktop.backup.format import BackupHeader
+from lms_desktop.client.errors import ClientError
+from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.machines.machines import DAY_MS
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import (
     BackupContents,
+    BackupHead,
     BackupInfo,
     BackupState,
     BackUpToNewDrive,
     CancelBackup,
     ConfigureBackup,
+    DiscardBackups,
+    FindDivergentBackups,
     GetBackupState,
     ListBackups,
     StartBackup,
@@ -57,6 +67,28 @@ async def load_kit_warning(session: Session, state: BackupState) -> str:
     return _("The recovery kit has changed, and the latest backup may need the old kit. Make a new backup.")
 
 
+def format_divergent_backups(backups: Sequence[BackupHead], zone: str) -> str:
+    """Return a warning if a drive has backups with records that the school lacks, and otherwise ""."""
+    if not backups:
+        return ""
+    when = format_datetime(max(backup.timestamp_ms for backup in backups), zone, now_ms())
+    return ngettext(
+        "The backup drive has {n} backup with records that the school lacks, up to {when}. It is kept until "
+        "an administrator repairs the school or discards it.",
+        "The backup drive has {n} backups with records that the school lacks, up to {when}. They are kept "
+        "until an administrator repairs the school or discards them.",
+        len(backups),
+    ).format(n=len(backups), when=when)
+
+
+def format_isolation(last_entry_ms: int, zone: str) -> str:
+    """Return the note for a backup that was made without the other storage nodes."""
+    return _(
+        "The other storage computers were off or out of reach, so any work that only they have is not in "
+        "this backup. This computer last synced a change on {when}."
+    ).format(when=format_datetime(last_entry_ms, zone, now_ms()))
+
+
 def format_missing_files(contents: BackupContents) -> str:
     """Return a warning if files are missing from a backup, and otherwise ""."""
     if not contents.missing:
@@ -85,6 +117,25 @@ async def list_backups(session: Session) -> tuple[BackupInfo, ...]:
         NodeRequestError: The folder is unreachable.
     """
     return await session.link.call(ListBackups(), timeout_s=LIST_TIMEOUT_S)
+
+
+async def find_divergent_backups(session: Session, folder: Path) -> tuple[BackupHead, ...]:
+    """Return the backups in `folder` that have records which the school lacks.
+
+    Returns none if the drive or the node does not answer. A backup compares for itself before it prunes.
+    """
+    try:
+        listings = await asyncio.to_thread(folders.list_backups, folder)
+        headers = [listing.header for listing in listings if listing.header is not None]
+        heads = tuple(head_of(header) for header in headers if header.cluster_id == session.cluster_id)
+        return await session.link.call(FindDivergentBackups(heads))
+    except (BackupError, ClientError):
+        return ()
+
+
+async def discard_backups(session: Session, backups: Sequence[BackupHead]) -> None:
+    """Give up the records that only these backups have. This machine prunes them as it writes new ones."""
+    await session.send_admin_request(DiscardBackups(tuple(backups)))
 
 
 async def configure_backup(
@@ -118,6 +169,12 @@ async def verify_backup(session: Session, *, name: str) -> None:
 async def cancel_backup(session: Session) -> None:
     """Cancel the running job. The next backup reuses what was already written."""
     await session.send_admin_request(CancelBackup())
+
+
+def head_of(header: BackupHeader) -> BackupHead:
+    """Return the end of the log that a backup's header describes."""
+    name = folders.index_file_name(header)
+    return BackupHead(name, header.epoch, header.index, header.head, header.timestamp)
 
 
 def summarize_contents(header: BackupHeader) -> BackupContents:

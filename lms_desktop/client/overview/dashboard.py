@@ -12,7 +12,12 @@ from lms_desktop.client.courses.overrides import Overrides, load_accommodations,
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.key_sharing.rewrap import list_pending_rewraps
-from lms_desktop.client.machines.backup import format_backup_warning, get_backup_state, load_kit_warning
+from lms_desktop.client.machines.backup import (
+    format_backup_warning,
+    format_divergent_backups,
+    get_backup_state,
+    load_kit_warning,
+)
 from lms_desktop.client.machines.lab_health import Lab
 from lms_desktop.client.machines.machines import load_overview
 from lms_desktop.client.messages.threads import ThreadSummary, list_unanswered_threads, load_counts
@@ -206,6 +211,7 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
     # A small school is backed up by hand, unless it has a nightly backup that can fail or fall behind.
     expects_backups = (len(cluster.members) > 1 and not is_only_staff) or backup.folder or backup.failed_ms
     backup_warning = format_backup_warning(backup) if expects_backups else ""
+    backup_warning = backup_warning or format_divergent_backups(backup.divergent, session.zone)
     return AdministratorOverview(
         people=len(people),
         awaiting_first_sign_in=sum(row.active and not row.has_signed_in for row in people),

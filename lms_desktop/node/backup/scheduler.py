@@ -11,15 +11,18 @@ import msgspec
 from lms_desktop.backup.errors import UnknownDriveError
 from lms_desktop.backup.relay import TOKEN_VARIABLE
 from lms_desktop.errors import Text, as_text, translatable
+from lms_desktop.node.backup import lineage
 from lms_desktop.node.backup import plan as plans
 from lms_desktop.node.backup.job import BackupJob, BackupJobError
 from lms_desktop.node.backup.last_backup import DAMAGED_FILE, LastBackupTracker
 from lms_desktop.node.backup.plan import BackupPlan
+from lms_desktop.node.backup.readiness import BackupReadiness
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.alarms import AlarmRegistry
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.protocol import local
 from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.latest_values import RepairValues
 from lms_desktop.protocol.local import BackupInfo, BackupProgress, BackupState, CompletedBackup
 
 BACKUP = "backup"
@@ -30,11 +33,7 @@ _log = logging.getLogger(__name__)
 
 
 class BackupScheduler:
-    """Schedules this machine's backups and handles apps' backup requests.
-
-    Args:
-        is_excluded: Whether this machine was removed or left behind, so that its backups would be stale.
-    """
+    """Schedules this machine's backups and handles apps' backup requests."""
 
     def __init__(
         self,
@@ -42,14 +41,14 @@ class BackupScheduler:
         now_ms: Callable[[], int],
         alarms: AlarmRegistry,
         last: LastBackupTracker,
-        is_excluded: Callable[[], bool],
+        readiness: BackupReadiness,
         server: LocalServer,
     ) -> None:
         self._data_dir = data_dir
         self._now_ms = now_ms
         self._alarms = alarms
         self._last = last
-        self._is_excluded = is_excluded
+        self._readiness = readiness
         self._job: BackupJob | None = None
         self._task: asyncio.Task[None] | None = None
         self._listing: tuple[str, asyncio.Task[tuple[BackupInfo, ...]]] | None = None
@@ -65,6 +64,9 @@ class BackupScheduler:
         server.register(local.RelayBackup, self.relay_backup)
         server.register(local.VerifyBackup, lambda request: self.start_verification(request.name))
         server.register(local.CancelBackup, lambda _: self.cancel())
+        server.register(local.FindDivergentBackups, lambda request: readiness.find_divergent(request.backups))
+        server.register(local.DiscardBackups, self._discard)
+        server.register(RepairValues, lambda _: readiness.prepare())
 
     async def close(self) -> None:
         await self._last.close()
@@ -83,7 +85,7 @@ class BackupScheduler:
     def tick(self) -> None:
         """Start a due backup and update the alarms. Call this once a second."""
         self._alarms.set_if(os.path.lexists(self._data_dir / DAMAGED_FILE), Alarm.BACKUP_DAMAGED)
-        if self._is_excluded():
+        if self._readiness.is_excluded:
             self._alarms.clear(Alarm.BACKUP_OVERDUE)
             return
         self._last.tick()
@@ -165,7 +167,7 @@ class BackupScheduler:
         Raises:
             NodeError: Another job is running, this machine's data is stale, or the backup failed.
         """
-        if self._is_excluded():
+        if self._readiness.is_excluded:
             raise NodeError(
                 translatable("This computer no longer receives the school's changes"),
                 hint=translatable("Make the backup on a storage computer."),
@@ -190,6 +192,10 @@ class BackupScheduler:
         """Cancel the running job, if any."""
         if self._job is not None:
             self._job.cancel()
+
+    async def _discard(self, request: local.DiscardBackups) -> None:
+        heads = [backup.head for backup in request.backups]
+        await self._save(lambda: lineage.discard(self._data_dir, heads))
 
     async def list_backups(self) -> tuple[BackupInfo, ...]:
         """List the backups in the configured folder, most up to date first.
@@ -271,9 +277,12 @@ class BackupScheduler:
 
     async def _save_plan(self, plan: BackupPlan) -> None:
         self.plan = plan
+        await self._save(lambda: plans.save(self._data_dir, plan))
+
+    async def _save(self, write: Callable[[], None]) -> None:
         try:
             async with self._saving:
-                await asyncio.to_thread(plans.save, self._data_dir, plan)
+                await asyncio.to_thread(write)
         except OSError as error:
             raise NodeError(
                 translatable("Could not save the settings ({reason})", reason=error.strerror),
@@ -294,4 +303,6 @@ class BackupScheduler:
             self._last.summary(),
             not plan.elsewhere and not plan.is_first_pending and self._last.is_overdue(),
             plan.is_drive_unknown,
+            self._readiness.is_isolated,
+            self._readiness.find_divergent(plan.completed.divergent) if plan.completed else (),
         )

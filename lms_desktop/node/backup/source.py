@@ -17,9 +17,11 @@ import msgspec
 
 from lms_desktop import __version__
 from lms_desktop.backup import format as layout
+from lms_desktop.backup.destination import Lineage
 from lms_desktop.backup.errors import BackupError
 from lms_desktop.backup.format import BackedUpEntries, BackedUpEntry, BackupCounts, BackupHeader
 from lms_desktop.errors import translatable
+from lms_desktop.node.backup.lineage import LocalLog
 from lms_desktop.node.backup.values import ValueSnapshot
 from lms_desktop.node.backup.waiting import WaitingSnapshot
 from lms_desktop.node.blobs.reader import BlobReader
@@ -71,6 +73,10 @@ class LedgerSource:
         is_stopped: The node is not running. If it crashed, its tables may lack entries that it acknowledged,
             so the backup continues to the end of the committed log.
 
+    Attributes:
+        zone: The school's time zone.
+        is_isolated: For the caller to set if the node could not ask the other storage nodes for their work.
+
     Raises:
         BackupError: The machine belongs to no school, or its key cannot be read.
     """
@@ -78,6 +84,7 @@ class LedgerSource:
     def __init__(
         self, data: Path, now_ms: int, *, is_stopped: bool = False, segment_size: int = SEGMENT_SIZE
     ) -> None:
+        self.is_isolated = False
         self._blobs = BlobReader(data / "blobs")
         path = data / LEDGER_FILE
         if not path.is_file():
@@ -91,6 +98,8 @@ class LedgerSource:
             raise _unreadable_error(data, error) from error
         self._segments = SegmentDirectory(data / SEGMENTS_DIR)
         self._log = TieredLogReader(self._db, SegmentStore(self._db, self._segments, segment_size))
+        self._local_log = LocalLog(data, self._db)
+        self._unapplied_heads: set[bytes] = set()
         self._values = ValueSnapshot()
         try:
             self._read_state(data, now_ms, is_stopped=is_stopped)
@@ -116,7 +125,7 @@ class LedgerSource:
         genesis = Genesis.parse(self.genesis)
         (epoch,) = db.execute("SELECT max(epoch) FROM school_epochs").fetchone()
         kits = backup_kits(db)
-        (school,) = db.execute("SELECT name FROM school_settings").fetchone()
+        school, self.zone = db.execute("SELECT name, zone FROM school_settings").fetchone()
         machine = db.execute(
             "SELECT number FROM school_principals JOIN school_machines ON machine = number WHERE public = ?",
             (self.key.public,),
@@ -134,6 +143,7 @@ class LedgerSource:
         unrecorded: set[bytes] = set()
         for entry in self._unapplied_entries(index, machine[0]) if is_stopped else ():
             unrecorded.update(_blobs_of(entry))
+            self._unapplied_heads.add(entry.head)
             index = entry.index
             head = entry.head
             timestamp = entry.timestamp
@@ -216,6 +226,12 @@ class LedgerSource:
             (machine_public,),
         ).fetchone()
         return storage_node is not None or machine_public == self.key.public
+
+    def lineage_of(self, header: BackupHeader) -> Lineage:
+        """Return how an existing backup's log relates to this machine's."""
+        if header.head == self.header.head or header.head in self._unapplied_heads:
+            return Lineage.ANCESTOR
+        return self._local_log.lineage_of(header.index, header.head)
 
     def entries_bytes(self) -> int:
         """Estimate the size of the log up to the backup's index."""

@@ -31,7 +31,6 @@ from lms_desktop.protocol.latest_values import (
     PutStatus,
     PutValue,
     ReadValues,
-    RepairValues,
     ReplicateValues,
     ValueAck,
     ValueTimes,
@@ -112,7 +111,6 @@ class LatestValueService:
         transport.on_request(GetValues, lambda _sender, request: self._store.read(request))
         transport.on_request(ListValueChanges, lambda _sender, request: self._store.changes(request.after))
         transport.on_request(FetchValues, lambda _sender, request: self._store.fetch(request.keys))
-        server.register(RepairValues, lambda _request: self._repair_now())
         server.register(PutValue, self._put)
         server.register(ListValueReplicas, self._list_replicas)
         server.register(
@@ -141,6 +139,16 @@ class LatestValueService:
         does not let one student's undeliverable file keep a storage node from ever voting.
         """
         return max(0, applied - bool(self._repair.missing)) if self._repair.is_compared else 0
+
+    @property
+    def is_compared(self) -> bool:
+        """See `ValueRepair.is_compared`."""
+        return self._repair.is_compared
+
+    async def copy_missing(self) -> int:
+        """Copy values from the other replicas now, and return how many are known to be still missing."""
+        await self._repair.catch_up(REPAIR_WAIT_S)
+        return self._repair.missing
 
     def on_purge(self) -> None:
         """Delete the values of anyone whose data has just been erased."""
@@ -220,11 +228,6 @@ class LatestValueService:
             status = await self._quarantine(value, times, self._host.machine, self._has_blobs)
             if status is PutStatus.STORED:
                 self._replicator.add(value, 0)
-
-    async def _repair_now(self) -> int:
-        await self._repair.catch_up(REPAIR_WAIT_S)
-        await self._host.commit_for_reader()
-        return max(self._repair.missing, int(not self._repair.is_compared))
 
     async def _copy(self, value: LatestValue, times: ValueTimes, source: int) -> bool:
         """Store a value that `ValueRepair` fetched from `source`. Return False if it must be retried.

@@ -70,7 +70,7 @@ class MachineState(Enum):
 
     @property
     def is_excluded(self) -> bool:
-        """Whether the cluster continues without this machine. It can rejoin, and makes no backups."""
+        """Whether the cluster continues without this machine. It can rejoin."""
         return self in (MachineState.LEFT_BEHIND, MachineState.REMOVED)
 
 

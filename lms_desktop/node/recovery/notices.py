@@ -7,6 +7,9 @@ This is how machines from an earlier epoch learn of a repair. A machine archives
 itself only if the repair kept it as a member, and the new log has all the work in its own. One with newer
 work raises an alarm and carries on, so that another repair can use it. Removal notices are sent by
 `membership.removal`.
+
+The new epoch knows only the addresses that its log had. A machine that has moved since then cannot report its
+new one, so it is looked up over mDNS.
 """
 
 import asyncio
@@ -22,9 +25,10 @@ from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.ledger.members import MachineRecord
-from lms_desktop.node.machine.lifecycle import Lifecycle, MachineState
+from lms_desktop.node.machine.lifecycle import Lifecycle
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.recovery.archive import schedule_resync
+from lms_desktop.node.recovery.left_out import LeftOutWarning
 from lms_desktop.node.recovery.majority_rollback import MajorityRollbackDetector
 from lms_desktop.node.transport.clients import RpcClient
 from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
@@ -41,6 +45,8 @@ from lms_desktop.trust.statements import continuation_statement
 
 REQUEST_TIMEOUT_S: Final = 3.0
 MAX_ANNOUNCED: Final = 8
+MAX_ROUNDS_BETWEEN_SEARCHES: Final = 32
+"""Searches over mDNS back off to this, because a machine that was lost for good is never found."""
 _SELECT_LAST_WORK: Final = """
 SELECT v.idx FROM ledger_outcomes v CROSS JOIN ledger_client_sessions l ON l.number = v.client_session
 CROSS JOIN school_people p ON p.person = l.author WHERE v.code = 0 ORDER BY v.idx DESC LIMIT 1
@@ -95,7 +101,14 @@ class EpochNotifier:
         notices: NoticeSender,
         lifecycle: Lifecycle,
         rollback: MajorityRollbackDetector,
+        *,
+        use_mdns: bool = False,
     ) -> None:
+        self._use_mdns = use_mdns
+        self._discovered: dict[bytes, tuple[str, int]] = {}  # (host, files port) by CURVE key
+        self._rounds = 0
+        self._next_search_round = 1
+        self.left_out = LeftOutWarning(me.folder, me.cluster, host, lifecycle)
         self._rollback = rollback
         self._folder = me.folder
         self._cluster = me.cluster
@@ -140,7 +153,7 @@ class EpochNotifier:
     async def _notify_stale_machines(self) -> None:
         """Announce the current epoch to the machines that may still be in an earlier one.
 
-        This is repeated every round, because a machine forgets the notice when it restarts.
+        This is repeated every round, because a workstation forgets the notice when it restarts.
         """
         epoch = list_epochs(self._ledger.db)[-1]
         entry = self._host.entry(epoch.position)
@@ -153,11 +166,31 @@ class EpochNotifier:
         results = await asyncio.gather(
             *(self._notify(record, notice) for record in stale), return_exceptions=True
         )
-        for error in filter(None, results):
-            _log.error("could not notify a machine of the new epoch", exc_info=error)
+        for result in results:
+            if isinstance(result, BaseException):
+                _log.error("could not notify a machine of the new epoch", exc_info=result)
+        reached = [record for record, result in zip(stale, results, strict=True) if result is True]
+        await self._search_if_due(
+            [each for each in machines if self._is_silent(each) and each not in reached]
+        )
 
-    async def _notify(self, record: MachineRecord, notice: NotifyNewEpoch) -> None:
-        """Try the recorded address, the one that the repair found, and that of its last connection."""
+    async def _search_if_due(self, unreached: Collection[MachineRecord]) -> None:
+        """Look up machines over mDNS. The results are untrusted, but CURVE authenticates the receiver."""
+        self._rounds += 1
+        keys = [record.curve_public for record in unreached if record.guest_token is None]
+        if not (self._use_mdns and keys) or self._rounds < self._next_search_round:
+            return
+        from lms_desktop.node.transport.discovery import discover_peers  # Import zeroconf lazily.
+
+        self._next_search_round = self._rounds + min(self._rounds, MAX_ROUNDS_BETWEEN_SEARCHES)
+        for key, peer in await discover_peers(self._cluster.cluster_id, self._transport.address[0], keys):
+            self._discovered[key] = peer.host, peer.files_port
+
+    async def _notify(self, record: MachineRecord, notice: NotifyNewEpoch) -> bool:
+        """Return whether the machine answered at any address that is known for it.
+
+        Those are the addresses from mDNS, from its last connection, from the repair and from the ledger.
+        """
         found = self._cluster.peers.get(record.number, record.peer)
         caller = self._transport.authenticator.last_hosts.get(record.number, found.host)
         addresses = (
@@ -165,7 +198,8 @@ class EpochNotifier:
             (found.host, found.files_port),
             (record.host, record.files_port),
         )
-        for address in dict.fromkeys(addresses):
+        discovered = self._discovered.get(record.curve_public)
+        for address in dict.fromkeys(filter(None, (discovered, *addresses))):
             index = await self._notices.send(record.curve_public, *address, notice)
             if index is not None:
                 head, _timestamp = self._ledger.position_at(index) or (b"", 0)
@@ -173,18 +207,23 @@ class EpochNotifier:
                     self._key
                 )
                 await self._notices.send(record.curve_public, *address, replace(notice, proof=proof))
-                return
+                return True
+        return False
+
+    def _is_silent(self, record: MachineRecord) -> bool:
+        """Return whether a machine was removed, or has not been heard from in the current epoch."""
+        if not record.active:
+            return True
+        return record.number != self._cluster.machine and self._transport.last_header(record.number) is None
 
     def _may_be_stale(self, record: MachineRecord, addresses: Collection[tuple[str, int]]) -> bool:
         """Return whether a machine may still be in an earlier epoch.
 
-        That applies to a member that has not been heard from in the current epoch, and to removed machines.
-        However, a removed machine whose address is among the members' `addresses` has probably rejoined.
+        A removed machine whose address is among the members' `addresses` has probably rejoined, unless mDNS
+        has found it: its replacement may have taken over the address.
         """
-        if record.active:
-            return (
-                record.number != self._cluster.machine and self._transport.last_header(record.number) is None
-            )
+        if record.active or record.curve_public in self._discovered:
+            return self._is_silent(record)
         return (record.host, record.files_port) not in addresses
 
     # --- Receiving ---
@@ -210,7 +249,7 @@ class EpochNotifier:
         if command.epoch == self._cluster.epoch:
             self._host.alarms.set(Alarm.EPOCH_CONFLICT, machine=info.name)
         elif command.goes_back or not is_continued:
-            self._host.alarms.set(Alarm.NEWER_RECORDS, day=day, machine=info.name)
+            self.left_out.set(Alarm.NEWER_RECORDS, day=day, machine=info.name)
         elif self._cluster.machine in command.retained_machines:
             peers = {command.machine: peer}
             cluster = ClusterInfo(
@@ -219,9 +258,7 @@ class EpochNotifier:
             schedule_resync(self._folder, cluster)
             self._lifecycle.restart()
         else:
-            if not self._lifecycle.state.is_excluded:
-                self._lifecycle.transition_to(MachineState.LEFT_BEHIND)
-            self._host.alarms.set(Alarm.RECOVERED_ELSEWHERE, day=day, machine=info.name)
+            self.left_out.set(Alarm.RECOVERED_ELSEWHERE, day=day, machine=info.name)
         return index
 
     def _last_work(self) -> tuple[int, bytes]:

@@ -29,9 +29,10 @@ from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType, HardStat
 from lms_desktop.protocol.repair import BATCH_BYTES, BATCH_ITEMS, History, LogSeal, batches
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.courses.materials import material_manifests
-from lms_desktop.school.machines.lifecycle import get_school, list_epochs
+from lms_desktop.school.machines.lifecycle import get_school, list_epochs, parse_recovery_entry
 from lms_desktop.school.records import linked_blob_manifests
-from lms_desktop.school.rules import select_int
+from lms_desktop.school.rules import has_trait, select_int
+from lms_desktop.school.schema import Trait
 from lms_desktop.school.submissions.submissions import encrypted_blob_manifests
 from lms_desktop.school.year_archives import is_freed
 from lms_desktop.school.year_files import describe_stored_files, iter_needed_files, list_course_years
@@ -84,6 +85,8 @@ class Pool:
         self._verdicts: dict[LogSeal, History | None] = {}
         self._storage_keys: dict[bytes, dict[int, bytes]] = {}  # by head, then by machine
         self._last_purge: dict[bytes, int] = {}  # the index of a history's last purge by a person, by head
+        self._last_repair: dict[bytes, int] = {}  # the index at which a history's epoch began, by head
+        self._last_work: dict[bytes, LogSeal] = {}  # by head
         self._invalid_heads: set[bytes] = set()
         with ExitStack() as stack:
             self._db = stack.enter_context(closing(sqlite3.connect(folder / "pool.db")))
@@ -246,7 +249,47 @@ class Pool:
             return False
         if self._last_purge[later.head] <= seal.index or self._verdict(seal) is None:
             return True
-        return self._storage_keys[later.head][later.signer] in self._storage_keys[seal.head].values()
+        return self._was_storage_node(later, seal.head)
+
+    def _was_storage_node(self, later: History, head: bytes) -> bool:
+        return self._storage_keys[later.head][later.signer] in self._storage_keys[head].values()
+
+    def is_overtaken(self, history: History, others: Iterable[History]) -> bool:
+        """Return whether nobody has worked since a history's repair, and a backup has more work before it.
+
+        That repair used the wrong drive, so nobody need choose. Only a backup counts, because a person
+        supplied it. A machine on the network may be a stolen one that the repair removed.
+        """
+        work = self._last_work[history.head]
+        return self._last_repair[history.head] > work.index and any(
+            other.head in self.programs
+            and other.is_from_storage
+            and self._last_work[other.head].index > work.index
+            and self.contains(other.head, work)
+            and (self._last_purge[other.head] <= work.index or self._was_storage_node(other, history.head))
+            for other in others
+        )
+
+    def _find_last_work(self) -> LogSeal:
+        """Return the position of the replayed branch's last entry that somebody would miss."""
+        for index in range(self.ledger.applied, 1, -1):
+            entry = self.storage.entry(index)
+            assert entry is not None
+            if self._is_work(entry):
+                return LogSeal(index, entry.head)
+        (genesis,) = self.storage.entries(1, 2, 1)
+        return LogSeal(1, genesis.head)
+
+    def _is_work(self, entry: Entry) -> bool:
+        if entry.type == EntryType.RESTART:
+            recovery = parse_recovery_entry(entry.payload)
+            return recovery.goes_back or bool(recovery.erased_entries)
+        if entry.type != EntryType.COMMAND:
+            return False
+        command = parse_command(entry)
+        if command is None or command.kind == Purge.KIND:
+            return True
+        return self.ledger.machine(command.author) is None and not has_trait(command.kind, Trait.BOOKKEEPING)
 
     def _verdict(self, seal: LogSeal) -> History | None:
         if seal not in self._verdicts:
@@ -266,6 +309,8 @@ class Pool:
             return None
         sql = "SELECT coalesce(max(position), 0) FROM school_audit WHERE kind = ? AND code = 0"
         self._last_purge[seal.head] = select_int(ledger.db, sql, (Purge.KIND,))
+        self._last_repair[seal.head] = list_epochs(ledger.db)[-1].position if ledger.epoch > 1 else 0
+        self._last_work[seal.head] = self._find_last_work()
         self._storage_keys[seal.head] = {
             each.number: each.signing_public for each in ledger.machines() if each.storage_node
         }

@@ -24,6 +24,7 @@ from msgspec.structs import replace
 from lms_desktop import __version__
 from lms_desktop.backup.format import MAX_CONTENT_BYTES, BackedUpChanges
 from lms_desktop.errors import translatable
+from lms_desktop.node.backup import lineage
 from lms_desktop.node.backup.waiting import offer_waiting_changes
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.consensus.host import RaftHost
@@ -290,7 +291,14 @@ class _Repair:
         self._excluded = request.excluded
         seals = [*self._search.seals, *(self._search.set_aside if request.with_set_aside else ())]
         self._histories = await self._run(self._pool.list_histories, seals, request.excluded)
-        return tuple(self._histories)
+        if request.with_set_aside:  # The date to go back to may be in any of them.
+            return tuple(self._histories)
+        choices: tuple[History, ...] = await self._run(self._list_choices)
+        return choices
+
+    def _list_choices(self) -> tuple[History, ...]:
+        """Hide the overtaken histories. They still count for the next epoch's number and for erasures."""
+        return tuple(each for each in self._histories if not self._pool.is_overtaken(each, self._histories))
 
     # --- Planning ---
 
@@ -498,16 +506,34 @@ class _Repair:
             has_advanced = not is_kept and not self._goes_back and self._has_new_work()
             if has_advanced or await self._choose_action() is not plan.action:
                 raise _changed_error()
+            await self._run(self._discard_other_backups)
             await self._run(self._start_epoch, request.envelope, cluster, is_kept and position is not None)
             return True
         assert member is not None
+        await self._run(self._discard_other_backups)
         await self._run(installation.move_files, self._folder, member.store)
         offered = await self._run(installation.install_waiting_changes, self._folder, self._pool.ledger)
         if plan.action is RepairAction.FOLLOW and cluster.epoch == member.cluster.epoch:
             await member.rebuilder.schedule_rebuild()
         elif plan.action is RepairAction.FOLLOW:
             schedule_resync(self.site.folder, cluster)
-        return plan.action is RepairAction.FOLLOW or bool(offered)
+        was_left_out = await self._run(member.notifier.left_out.dismiss)
+        return plan.action is RepairAction.FOLLOW or bool(offered) or was_left_out
+
+    def _discard_other_backups(self) -> None:
+        """Let the backups expire whose records were on offer, and were not chosen.
+
+        One with a gap in its log was not on offer. It stays, because another source may yet fill the gap.
+        """
+        pool = self._pool
+        seals = pool.complete(seal for seal in self._search.seals if seal.head in pool.programs)
+        others = [
+            seal.head
+            for seal in seals
+            if not pool.contains(pool.ledger.head, seal)
+            and any(pool.contains(history.head, seal) for history in self._histories)
+        ]
+        lineage.discard(self.site.folder, others)
 
     def _has_new_work(self) -> bool:
         """Return whether a person's change has arrived here since the search, unknown to the summary."""

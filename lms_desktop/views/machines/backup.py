@@ -13,6 +13,7 @@ from lms_desktop.client.machines import backup as api
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.protocol.local import BackupContents, BackupInfo, BackupProgress, BackupState
 from lms_desktop.views.machines.backup_trial import BackupTrialDialog
+from lms_desktop.views.machines.divergent_backups import DivergentBackupsBanner
 from lms_desktop.views.machines.recovery_kit import open_kit_dialog
 from lms_desktop.views.machines.stick_backup import StickBackupDialog
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -34,7 +35,7 @@ from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import choose_folder, form_field
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
-from lms_desktop.views.widgets.notice_area import ContentWithNotices
+from lms_desktop.views.widgets.notice_area import ContentWithNotices, critical
 from lms_desktop.views.widgets.number_fields import SpinBox
 from lms_desktop.views.widgets.tables import Column, Table
 
@@ -78,6 +79,7 @@ class BackupPage(Page):
         self._warning = Banner("", "warning")
         self._kit_warning = Banner("", "warning")
         self._unsaved = Banner("", "accent")
+        self._divergent = DivergentBackupsBanner(context, "backup")
         self._new_drive = button(
             _("Use this drive"), "backup.new_drive", on_click=lambda: self._start(accept_new_drive=True)
         )
@@ -132,17 +134,9 @@ class BackupPage(Page):
                 ),
                 Column(
                     "",
-                    lambda item: (
-                        (_("Damaged") if item.created_ms else _("Unreadable"))
-                        if item.problem
-                        else _("Incomplete")
-                        if item.contents.missing
-                        else _("Complete")
-                    ),
+                    lambda item: self._status_of(item)[0],
                     115,
-                    tone=lambda item: (
-                        "danger" if item.problem else "warning" if item.contents.missing else "success"
-                    ),
+                    tone=lambda item: self._status_of(item)[1],
                     tip=lambda item: str(item.problem),
                 ),
                 Column(
@@ -227,6 +221,7 @@ class BackupPage(Page):
         )
         notices = (
             self._progress,
+            critical(self._divergent),
             self._failure,
             self._unreachable,
             self._warning,
@@ -237,6 +232,9 @@ class BackupPage(Page):
         )
         self.set_content(ContentWithNotices(content, *notices))
         self._on_selected(None)
+        self._start_polling()
+
+    def _start_polling(self) -> None:
         self._timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
         self._timer.timeout.connect(self.refresh_if_idle)
         self._timer.start()
@@ -278,16 +276,23 @@ class BackupPage(Page):
             else "",
             "danger",
         )
+        self._divergent.show_backups(Path(state.folder), state.divergent)
         self._show_last(state)
         self._show_running(state.running)
         self._verify_result.setText(str(state.check_result))
         self._verify_result.setVisible(bool(state.check_result))
         self._start_button.setEnabled(bool(state.folder) and state.running is None)
         self._on_selected(self.table.selected_row())
-        if previous is None or (previous.folder, previous.completed, previous.failed_ms) != (
+        if previous is None or (
+            previous.folder,
+            previous.completed,
+            previous.failed_ms,
+            previous.divergent,
+        ) != (
             state.folder,
             state.completed,
             state.failed_ms,
+            state.divergent,
         ):
             self.tasks.start(self._load_backups(), key="list")
 
@@ -319,13 +324,25 @@ class BackupPage(Page):
                 when=format_datetime(latest.created_ms, self.context.zone, now_ms())
             )
         )
+        isolation = api.format_isolation(latest.contents.last_entry_ms, self.context.zone)
         self._contents.setText(
             _("It contains {numbers}, up to {when}.").format(
                 numbers=format_backup_contents(latest.contents),
                 when=format_datetime(latest.contents.last_entry_ms, self.context.zone, now_ms()),
             )
+            + (f" {isolation}" if latest.was_isolated else "")
         )
         self._incomplete.set_message(api.format_missing_files(latest.contents), "warning")
+
+    def _status_of(self, backup: BackupInfo) -> tuple[str, str]:
+        """Return the text and tone of a backup's badge."""
+        if backup.problem:
+            return _("Damaged") if backup.created_ms else _("Unreadable"), "danger"
+        if self._state is not None and any(each.name == backup.name for each in self._state.divergent):
+            return _("Extra records"), "warning"
+        if backup.contents.missing:
+            return _("Incomplete"), "warning"
+        return _("Complete"), "success"
 
     def _show_running(self, running: BackupProgress | None) -> None:
         self._progress.setVisible(running is not None)

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from PySide6.QtWidgets import QLineEdit, QWidget
 
 from lms_desktop.client.errors import ClientError, InvalidInputError
+from lms_desktop.client.machines.backup import find_divergent_backups
 from lms_desktop.client.machines.backup_trial import PROBLEMS_ADVICE, TrialReport, try_backup
 from lms_desktop.i18n import _
+from lms_desktop.protocol.local import BackupHead
+from lms_desktop.views.machines.divergent_backups import DivergentBackupsBanner
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, was_suspended
@@ -32,6 +35,7 @@ class BackupTrialDialog(Dialog):
         self._is_open = True
         self._key = RecoveryKeyEdit("backup_trial.key")
         self._result = Banner()
+        self._divergent = DivergentBackupsBanner(context, "backup_trial")
         self._problems = named(PlainTextEdit(), "backup_trial.problems", _("Problems"))
         self._problems.setReadOnly(True)
         self._problems.setTabChangesFocus(True)
@@ -42,7 +46,7 @@ class BackupTrialDialog(Dialog):
             "backup are not changed."
         )
         self.add(label(text, wrap=True), form_field(_("Key from the recovery kit"), self._key))
-        self.add_status(self._result, self._problems)
+        self.add_status(self._result, self._problems, self._divergent)
         self.finished.connect(self._on_finished)
 
     def offer_check_without_kit(self, check: Callable[[], None]) -> None:
@@ -60,12 +64,14 @@ class BackupTrialDialog(Dialog):
         if self._trial is None:
             self.submit_button.setEnabled(False)
             self._problems.hide()
+            self._divergent.show_backups(self._folder, ())
             self._key.setEchoMode(QLineEdit.EchoMode.Password)  # Its owner may walk away now.
             self._show_step(_("Reading the backups ..."))
             self._trial = self._context.run_in_background(self._run_trial(self._key.text()))
 
-    def show_outcome(self, outcome: TrialReport | ClientError) -> None:
-        """Say how a test ended."""
+    def show_outcome(self, outcome: TrialReport | ClientError, divergent: Sequence[BackupHead] = ()) -> None:
+        """Say how a test ended, and whether the drive has records that the school lacks."""
+        self._divergent.show_backups(self._folder, divergent)
         self.submit_button.setEnabled(True)
         relabel(self.cancel_button, _("Close"), _("Close"))
         if isinstance(outcome, InvalidInputError):  # A typo, which is reported at once.
@@ -95,8 +101,10 @@ class BackupTrialDialog(Dialog):
     async def _run_trial(self, key: str) -> None:
         user_data = self._context.session.user_data
         outcome: TrialReport | ClientError
+        divergent: Sequence[BackupHead] = ()
         try:
             outcome = await try_backup(self._folder, self._backup_name, key, user_data, self._show_step)
+            divergent = await find_divergent_backups(self._context.session, self._folder)
         except ClientError as error:
             outcome = error
         finally:
@@ -105,9 +113,9 @@ class BackupTrialDialog(Dialog):
         def reopen(parent: QWidget) -> None:
             dialog = BackupTrialDialog(parent, self._context, self._folder, self._backup_name)
             dialog.open()
-            dialog.show_outcome(outcome)
+            dialog.show_outcome(outcome, divergent)
 
         if self._is_open:
-            self.show_outcome(outcome)
+            self.show_outcome(outcome, divergent)
         else:
             self._context.deferred_dialogs.run_when_present(reopen)

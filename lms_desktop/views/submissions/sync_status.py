@@ -254,7 +254,7 @@ def global_warning_text(
         return rollback_warning_text(
             status.majority_rollback.machine, is_local=status.majority_rollback.is_local, role=role
         )
-    if status.is_halted:
+    if status.is_halted or status.is_left_out:
         return status.offline_message
     if stale_warning or role is Role.STUDENT or status.is_removed or not status.quorum_shortfall:
         return stale_warning or status.offline_message

@@ -19,6 +19,7 @@ from lms_desktop.client.errors import ClientError, CommandRejectedError, NodeReq
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import open_submission
 from lms_desktop.client.messages.threads import ask_instructor, list_own_threads
+from lms_desktop.client.people.people import add_person
 from lms_desktop.client.recovery.rejected_changes import can_resend
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.recovery.unsent_work import UnsentItem, UnsentWork, save_copies
@@ -26,7 +27,7 @@ from lms_desktop.client.report_cards.issuing import set_coefficient
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import prepare_submission
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
-from lms_desktop.demo.school import DemoSchool
+from lms_desktop.demo.school import STUDENTS, DemoSchool
 from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.recovery.archive import archive_folders
@@ -257,6 +258,7 @@ async def test_work_of_an_unchosen_history_is_listed_and_backed_up_until_it_is_r
     (new,) = await two.turn_on("N")
     await repair_school(new.link, two.kit, two.sticks[0], lost="AB")
     await settle(new)
+    await add_person(await session_at(two.school, new, "ines"), person=STUDENTS[1])
     await repair_school(new.link, two.kit, two.sticks[1], choose=lambda history: history.epoch == 2)
     new.stop()
     back_up_folder(new.data, tmp_path / "unreviewed", two.weeks[2].ended_ms)

@@ -113,7 +113,9 @@ def test_voter_rejects_recovery_entry_from_a_leader() -> None:
     assert "starts a new epoch" in result.reason
 
 
-def test_epoch_notice_needs_an_active_administrators_signature(replica: LedgerReplica) -> None:
+def test_epoch_notice_needs_an_active_administrators_signature(
+    replica: LedgerReplica, tmp_path: Path
+) -> None:
     school = LogBuilder()
     boss = school.add_person("boss", Role.ADMINISTRATOR, 3)
     replica.apply(school.entries)
@@ -122,7 +124,9 @@ def test_epoch_notice_needs_an_active_administrators_signature(replica: LedgerRe
     past = school.sign(boss, structs.replace(command, epoch=2))
     epoch_id = envelope_hash(past.raw)[:16]
     lifecycle = Lifecycle(MachineState.MEMBER)
-    notifier = make_notifier(ClusterInfo(school.cluster_id, 2, 2, {}, epoch_id), replica, alarms, lifecycle)
+    notifier = make_notifier(
+        ClusterInfo(school.cluster_id, 2, 2, {}, epoch_id), replica, alarms, lifecycle, tmp_path
+    )
 
     def notify(envelope: Envelope) -> None:
         announce(notifier, school, envelope)
@@ -152,7 +156,9 @@ def first_epoch(school: LogBuilder) -> ClusterInfo:
 @pytest.mark.parametrize(
     "reason", ["newer work", "going back", "a workstation's proof", "a removed machine's proof"]
 )
-def test_machine_keeps_its_records_until_someone_confirms(replica: LedgerReplica, reason: str) -> None:
+def test_machine_keeps_its_records_until_someone_confirms(
+    replica: LedgerReplica, reason: str, tmp_path: Path
+) -> None:
     school = LogBuilder()
     workstation = school.add_machine("Lab-5", 4)
     school.execute(school.admin, MachineUpdate(4, None, False, None, False))
@@ -166,11 +172,34 @@ def test_machine_keeps_its_records_until_someone_confirms(replica: LedgerReplica
     keys = {"a workstation's proof": workstation.key, "a removed machine's proof": school.machine_keys}
     alarms = AlarmRegistry()
     lifecycle = Lifecycle(MachineState.MEMBER)
-    notifier = make_notifier(ClusterInfo(school.cluster_id, 1, 4, {}), replica, alarms, lifecycle)
+    notifier = make_notifier(ClusterInfo(school.cluster_id, 1, 4, {}), replica, alarms, lifecycle, tmp_path)
     announce(notifier, school, school.sign(school.admin, command), keys.get(reason, MACHINE))
     (active,) = alarms
     assert "repaired on “New” on 2023-11-14, but this computer may have newer records" in active.message
     assert lifecycle.state is MachineState.MEMBER
+
+
+@pytest.mark.parametrize("is_storage_node", [True, False])
+def test_a_storage_node_remembers_that_it_was_left_out(
+    replica: LedgerReplica, tmp_path: Path, is_storage_node: bool
+) -> None:
+    school = LogBuilder()
+    school.add_machine("Lab-5", 4)
+    school.execute(school.admin, MachineUpdate(4, None, is_storage_node, None, False))
+    replica.apply(school.entries)
+    cluster = ClusterInfo(school.cluster_id, 1, 4, {})
+
+    def boot(info: ClusterInfo = cluster) -> tuple[EpochNotifier, AlarmRegistry]:
+        alarms = AlarmRegistry()
+        return make_notifier(info, replica, alarms, Lifecycle(MachineState.MEMBER), tmp_path), alarms
+
+    notifier, alarms = boot()
+    announce(notifier, school, school.sign(school.admin, recovery_command(school, machine=9)))
+    assert Alarm.RECOVERED_ELSEWHERE in alarms
+    notifier, alarms = boot()
+    assert (Alarm.RECOVERED_ELSEWHERE in alarms) == is_storage_node
+    notifier, alarms = boot(ClusterInfo(school.cluster_id, 2, 4, {}, bytes([1]) * 16))
+    assert not alarms, "it has since joined the repaired school"
 
 
 @async_test
