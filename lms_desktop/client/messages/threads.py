@@ -5,7 +5,6 @@ The plaintext is [text, [[document, page, quote], ...]].
 """
 
 import asyncio
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import chain, takewhile
@@ -57,20 +56,6 @@ from lms_desktop.school.messages.threads import (
 from lms_desktop.school.tutor.tutor import DocumentRow
 
 PREVIEW_CHARS = 200
-MAX_SIMILAR_ANSWERS = 3
-_MIN_QUERY_STEMS = 2
-_MIN_OVERLAP = 0.4
-_STEM_LENGTH = 5  # prefix stemming: search, searches and searching all match
-_STOP_WORDS = frozenset(
-    re.findall(
-        r"\w+",
-        """
-    a about an and are as at be by can could did do does for from had has have how i if in into is it its me
-    must my no not of on one or our should so some than that the their them then there these they this to up
-    use used was we were what when where which who why will with would you your
-    """,
-    )
-)
 
 
 class ThreadSummary(ThreadRow, kw_only=True):
@@ -532,28 +517,3 @@ def _to_transcript_entry(post: Post, zone: str) -> printouts.TranscriptEntry:
     note = _("See {places}").format(places="; ".join(page.location for page in unquoted)) if unquoted else ""
     quoted = to_transcript_quotes([page for page in post.pages if page.quote])
     return printouts.TranscriptEntry(heading, post.error or post.text, quoted, note)
-
-
-def _stems(text: str) -> frozenset[str]:
-    """Return the stems of a text's words, without stop words."""
-    return frozenset(
-        word[:_STEM_LENGTH]
-        for word in re.findall(r"\w+", text.casefold())
-        if word not in _STOP_WORDS and len(word) > 1
-    )
-
-
-def find_similar_answers(query: str, answers: Sequence[PublishedAnswer]) -> tuple[PublishedAnswer, ...]:
-    """Return up to `MAX_SIMILAR_ANSWERS` class answers by word overlap with `query`, best first."""
-    query_stems = _stems(query)
-    if len(query_stems) < _MIN_QUERY_STEMS:
-        return ()
-    scored = []
-    for answer in answers:
-        title = _stems(answer.title)
-        text = _stems(answer.text)
-        overlap = len(query_stems & title) + 0.5 * len(query_stems & (text - title))
-        if overlap / len(query_stems) >= _MIN_OVERLAP:
-            scored.append((overlap, answer))
-    scored.sort(key=lambda item: (-item[0], -item[1].timestamp))
-    return tuple(answer for _, answer in scored[:MAX_SIMILAR_ANSWERS])

@@ -7,7 +7,6 @@ from msgspec import structs
 from PySide6.QtCore import QPoint
 from PySide6.QtWidgets import QLabel, QPushButton, QWidget
 
-from lms_desktop.client.messages.threads import find_similar_answers
 from lms_desktop.client.tutor import tutor as api
 from lms_desktop.client.tutor.chat import (
     ExchangePhase,
@@ -120,15 +119,6 @@ def test_tutor_location_text() -> None:
     )
     unreachable = structs.replace(state, location="none", state="unreachable", message="No machine answers.")
     assert tutor_status_label(unreachable) == ("No machine answers.", "danger")
-
-
-def test_similar_shared_answers_are_found() -> None:
-    twice = sample_conversations.class_answer()
-    due = sample_conversations.class_answer(42, title="When is the second assignment due?", text="On Friday.")
-    assert find_similar_answers("may my list contain the same numbers twice", (due, twice)) == (twice,)
-    assert find_similar_answers("is the second assignment due on friday", (due, twice)) == (due,)
-    assert find_similar_answers("what is a coral reef made of", (due, twice)) == ()
-    assert find_similar_answers("the", (due, twice)) == ()
 
 
 def test_withheld_answer_is_mentioned_below_the_quotes(themed_app, qtbot) -> None:
