@@ -5,6 +5,7 @@ import re
 from typing import Final, NamedTuple
 
 from lms_desktop.client.courses.sources import Source
+from lms_desktop.school.tutor.tutor import DocumentKind
 
 MAX_LEAD_CHARS: Final = 400
 PREVIEW_LINES: Final = 6
@@ -35,14 +36,16 @@ def split_quote(source: Source) -> SplitQuote | None:
         None if that sentence cannot stand alone: it is very long, or part of a table, formula or program.
     """
     quote = source.quote
-    start, end = source.emphasis or (0, len(quote))
+    # An instructor's answer is never cut: its "No." is rarely the sentence that resembles the question.
+    emphasis = None if source.kind is DocumentKind.CLASS_ANSWER else source.emphasis
+    start, end = emphasis or (0, len(quote))
     while 0 < start <= len(quote) and not (quote[start - 1].isalnum() or quote[start - 1].isspace()):
         start -= 1  # the emphasis starts after any opening bracket or quotation mark
     before = quote[:start]
     lead = quote[start:end].strip()
     lines = quote[before.rfind("\n") + 1 : end].split("\n")
     is_prose = not any(line.startswith(("|", "```")) for line in lines)
-    is_sentence = source.emphasis is not None or len(lines) == 1
+    is_sentence = emphasis is not None or len(lines) == 1
     is_whole = _is_balanced(before) and _is_balanced(lead) and lead.count("`") % 2 == 0
     if not (is_prose and is_sentence and is_whole and 0 < len(lead) <= MAX_LEAD_CHARS):
         return None

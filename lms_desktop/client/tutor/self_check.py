@@ -22,6 +22,7 @@ from lms_desktop.client.tutor.practice import (
 )
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.school.courses.assignments import list_assignments
+from lms_desktop.school.tutor.tutor import DocumentKind
 from lms_desktop.text.folding import fold_text
 from lms_desktop.text.words import content_words, detect_language
 
@@ -62,9 +63,9 @@ class Topic(NamedTuple):
         is_answered = state.status is AnswerStatus.ANSWERED and not (state.is_running or state.failure)
         if not is_answered or state.help_text or not state.sources:
             return None
-        if state.reason_code not in _CHECKED_REASONS:
-            return None
         source = state.sources[0]
+        if state.reason_code not in _CHECKED_REASONS or source.kind is DocumentKind.CLASS_ANSWER:
+            return None
         passage_words = _stems(source.quote)
         text = state.question
         if state.reason_code != RelevanceReason.ON_TOPIC or not _stems(text) & passage_words:

@@ -4,6 +4,7 @@ import pytest
 
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.tutor.quotes import SplitQuote, split_quote
+from lms_desktop.school.tutor.tutor import DocumentKind
 
 
 def split(quote: str, sentence: str) -> SplitQuote | None:
@@ -61,3 +62,9 @@ def test_the_preview_of_a_long_passage_goes_on_from_the_sentence() -> None:
 
 def test_several_paragraphs_without_a_best_sentence_have_no_lead() -> None:
     assert split_quote(Source(1, 1, "Ice floats.\n\nSteam rises.")) is None
+
+
+def test_an_instructors_answer_leads_as_a_whole() -> None:
+    answer = "No. Calculators are for homework."
+    source = Source(1, 0, answer, kind=DocumentKind.CLASS_ANSWER, emphasis=(4, len(answer)))
+    assert split_quote(source) == SplitQuote(answer, "", is_complete=True)

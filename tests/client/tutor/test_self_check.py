@@ -9,6 +9,7 @@ from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.tutor.chat import ExchangePhase, ExchangeState
 from lms_desktop.client.tutor.exchanges import AnswerStatus
 from lms_desktop.client.tutor.self_check import Topic
+from lms_desktop.school.tutor.tutor import DocumentKind
 
 SENTENCE = "Insertion sort slides each card left."
 ANSWER = ExchangeState(
@@ -57,6 +58,7 @@ def test_a_message_that_names_no_topic_takes_that_of_its_answer(changes: dict[st
         {"failure": "crashed"},
         {"help_text": "Talk to an adult."},
         {"sources": ()},
+        {"sources": (Source(1, 0, SENTENCE, kind=DocumentKind.CLASS_ANSWER),)},
     ],
     ids=str,
 )
