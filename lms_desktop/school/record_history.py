@@ -148,7 +148,7 @@ class ReplacedVersionRow(Row):
     current: int
 
 
-class _Version(NamedTuple):
+class _TreeNode(NamedTuple):
     item: int
     author: int
     base: int | None
@@ -194,13 +194,13 @@ def list_replaced_versions(db: Database, person: int, course: int = 0) -> list[R
         for kind in kinds:
             edited = db.execute(_EDITED_VERSIONS_SQL, {"course": course_id, "type": kind.TYPE}).fetchall()
             for _address, group in groupby(edited, key=lambda row: row[:3]):
-                versions = [_Version(*row[3:]) for row in group]
+                versions = [_TreeNode(*row[3:]) for row in group]
                 for conflict in _find_conflicts(kind, versions):
                     rows += _describe_conflict(db, title, conflict)
     return sorted(rows, key=lambda row: row.timestamp)
 
 
-def _find_conflicts(kind: type[RecordContent], versions: Sequence[_Version]) -> Iterator[dict[str, int]]:
+def _find_conflicts(kind: type[RecordContent], versions: Sequence[_TreeNode]) -> Iterator[dict[str, int]]:
     """Yield the IDs for each `ReplacedVersionRow`. `versions` are those of one record, in log order."""
     current = next((version for version in reversed(versions) if version.is_in_use), None)
     if current is None:
