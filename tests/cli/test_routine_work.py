@@ -406,7 +406,7 @@ def test_a_backup_has_a_dry_run_and_reports_a_full_disk(shell: Shell) -> None:
 def test_a_backup_that_lacks_files_is_no_success(shell: Shell) -> None:
     script = (
         "from lms_desktop.cli import admin\n"
-        "admin._repair_values = lambda data: 2\n"
+        "admin._repair_values = lambda data: (2, False)\n"
         "sys.exit(main(['admin', 'backup', '.', '--json']))"
     )
     backup = run_python(script)

@@ -211,7 +211,8 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
     # A small school is backed up by hand, unless it has a nightly backup that can fail or fall behind.
     expects_backups = (len(cluster.members) > 1 and not is_only_staff) or backup.folder or backup.failed_ms
     backup_warning = format_backup_warning(backup) if expects_backups else ""
-    backup_warning = backup_warning or format_divergent_backups(backup.divergent, session.zone)
+    # Work that exists only on the backup drive matters more than a backup that is late.
+    backup_warning = format_divergent_backups(backup.divergent, session.zone) or backup_warning
     return AdministratorOverview(
         people=len(people),
         awaiting_first_sign_in=sum(row.active and not row.has_signed_in for row in people),

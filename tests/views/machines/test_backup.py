@@ -71,7 +71,7 @@ def test_manual_backup_and_restore(single_node_school: DemoSchool, run: Runner, 
     ines.press("backup.change")
     assert ines.find("backup.folder").text() == str(share)
     ines.press("nav.administrator")
-    ines.wait_for_text("No backup on another drive")
+    ines.wait_for_text("Make a backup on another drive")
 
     single_node_school.nodes[0].stop()
     new = Actor(single_node_school, run, "N")
