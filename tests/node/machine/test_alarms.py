@@ -9,7 +9,7 @@ import pytest
 import lms_desktop
 from lms_desktop.i18n import set_language
 from lms_desktop.node.machine.alarms import AlarmRegistry, make_alarm
-from lms_desktop.protocol.alarms import Alarm, Capability
+from lms_desktop.protocol.alarms import LEFT_OUT_ALARMS, Alarm, Capability
 from lms_desktop.protocol.local import ActiveAlarm, NodeStatus, QuorumShortfall
 from lms_desktop.wire import decode, encode
 
@@ -89,9 +89,9 @@ def stalled_status(*alarms: Alarm) -> NodeStatus:
 
 
 @pytest.mark.parametrize("alarm", Alarm)
-def test_only_a_node_that_applies_entries_promises_to_sync(alarm: Alarm) -> None:
+def test_only_a_node_that_applies_the_schools_entries_promises_to_sync(alarm: Alarm) -> None:
     promises_to_sync = "will sync later" in stalled_status(alarm).offline_message
-    assert promises_to_sync == (Capability.APPLY not in alarm.disables)
+    assert promises_to_sync == (Capability.APPLY not in alarm.disables and alarm not in LEFT_OUT_ALARMS)
 
 
 def test_halted_node_is_cut_off_unless_the_whole_school_is_affected() -> None:

@@ -8,6 +8,7 @@ from pathlib import Path
 from lms_desktop.node.machine import boots
 from lms_desktop.node.machine.boots import REPEATED_ROLLBACK_THRESHOLD, BootRecord, BootRegistry, BootStatus
 from lms_desktop.node.storage.database import MIGRATIONS
+from lms_desktop.node.storage.migrations import DerivedScript
 
 INCARNATION, OTHER_INCARNATION = bytes(16), bytes([1]) * 16
 
@@ -91,7 +92,7 @@ def test_repeated_rollbacks_are_reported_until_a_normal_boot() -> None:
 
 def test_ledger_rollback_without_the_key_file_is_detected() -> None:
     with closing(sqlite3.connect(":memory:")) as db, closing(sqlite3.connect(":memory:")) as copy:
-        db.executescript("".join(MIGRATIONS))
+        db.executescript("".join(script for script in MIGRATIONS if not isinstance(script, DerivedScript)))
         assert not boots.detect_ledger_rollback(db, 0, 1)
         db.commit()
         db.backup(copy)
