@@ -3,6 +3,8 @@
 import asyncio
 import contextlib
 import logging
+from collections.abc import Callable
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -50,7 +52,7 @@ from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.node.transport.peer_transport import ONLINE_TIMEOUT_MS, DropMonitor, PeerTransport
 from lms_desktop.node.tutoring.service import TutorService
-from lms_desktop.protocol.alarms import STORAGE_ALARMS, Alarm
+from lms_desktop.protocol.alarms import GOSSIPED_ALARMS, Alarm
 from lms_desktop.protocol.consensus import Server
 from lms_desktop.protocol.local import (
     ClusterOverview,
@@ -185,13 +187,14 @@ class ClusterMember:
             backups,
         )
         drop_monitor = DropMonitor(transport.dropped, host.alarms, self._name_of)
-        self._tick_callbacks = (
+        self._tick_callbacks: tuple[Callable[[], None], ...] = (
             *(component.tick for component in to_tick),
             app_service.scheduled_publisher.tick,
             app_service.latest_values.tick,
             app_service.pairing.tick,
             app_service.automatic_eraser.tick,
             drop_monitor.tick,
+            partial(epoch_notifier.left_out.follow_storage_nodes, gossip.reports),
         )
         to_close = (
             status_poller,
@@ -343,7 +346,7 @@ class ClusterMember:
                 0,
                 diverged_at,
                 self._gossip.local_status().has_all_files,
-                tuple(alarm for alarm in STORAGE_ALARMS if alarm in self.host.alarms),
+                tuple(alarm for alarm in GOSSIPED_ALARMS if alarm in self.host.alarms),
             )
         silent_ms = observation.silent_ms if observation is not None else None
         role = "leader" if number == self.host.leader else "voter" if self._is_voter(record) else "learner"

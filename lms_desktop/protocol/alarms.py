@@ -424,4 +424,6 @@ STORAGE_ALARMS: Final = (
     Alarm.BACKUP_DAMAGED,
     Alarm.SNAPSHOTS_LARGE,
 )
-"""Alarms that are gossiped, so that administrators see them on any computer."""
+"""Alarms that administrators see on any computer."""
+GOSSIPED_ALARMS: Final = (*STORAGE_ALARMS, *LEFT_OUT_ALARMS)
+"""The alarms that a machine reports in its status, as ``storage_alarms``."""

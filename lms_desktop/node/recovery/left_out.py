@@ -1,18 +1,21 @@
 """The warning on a machine that does not follow a repair, so that its work goes into another history.
 
-The repaired school repeats its notice only while it is on. A storage node therefore remembers the warning
-until an administrator chooses a history there. Other machines forget it when they restart, so that a trial
-restore does not have to be dismissed at every desk.
+The repaired school repeats its notice only while it is on. A machine therefore remembers the warning until an
+administrator chooses a history. Machines gossip their warnings, so that a choice on one storage node ends the
+others, and a trial restore does not have to be dismissed at every desk.
 """
 
 import logging
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.machine.lifecycle import Lifecycle, MachineState
+from lms_desktop.node.replication.gossip import PeerReport
 from lms_desktop.node.transport.cluster_file import ClusterInfo
 from lms_desktop.protocol.alarms import LEFT_OUT_ALARMS, Alarm
 from lms_desktop.system import filesystem
@@ -22,12 +25,21 @@ _log = logging.getLogger(__name__)
 
 
 class _SavedWarning(msgspec.Struct, frozen=True):
-    """`epoch_id` is this machine's own. The warning is void once the machine is in another epoch."""
+    """A warning, which is void once its machine is in another epoch or has joined again under a new ID.
+
+    Attributes:
+        epoch_id: This machine's epoch.
+        owner: This machine's ID.
+        machine: The name of the machine that made the repair.
+        shared_with: The storage nodes that have reported a warning too.
+    """
 
     epoch_id: bytes
+    owner: int
     alarm: Alarm
     day: str
     machine: str
+    shared_with: frozenset[int] = frozenset()
 
 
 class LeftOutWarning:
@@ -39,29 +51,60 @@ class LeftOutWarning:
         self._host = host
         self._lifecycle = lifecycle
         self._warning: _SavedWarning | None = None
+        if lifecycle.state is MachineState.GUEST:  # It joins again when it is left out, and IDs are reused.
+            return
         try:
             saved = msgspec.json.decode(filesystem.read(self._path), type=_SavedWarning)
         except (OSError, msgspec.DecodeError):
             return
-        if saved.epoch_id == cluster.epoch_id and saved.alarm in LEFT_OUT_ALARMS:
+        is_own = (saved.epoch_id, saved.owner) == (cluster.epoch_id, cluster.machine)
+        if is_own and saved.alarm in LEFT_OUT_ALARMS:
             self._show(saved)
 
     def set(self, alarm: Alarm, *, day: str, machine: str) -> None:
         """Warn that the school was repaired on this day, on the machine with this name."""
-        warning = _SavedWarning(self._cluster.epoch_id, alarm, day, machine)
-        if warning == self._warning:
+        warning = _SavedWarning(self._cluster.epoch_id, self._cluster.machine, alarm, day, machine)
+        if self._warning is None or warning != replace(self._warning, shared_with=frozenset()):
+            self._show(warning)
+            self._save()
+
+    def follow_storage_nodes(self, reports: Mapping[int, PeerReport]) -> None:
+        """End the warning if a storage node has dismissed its own, given each peer's latest report.
+
+        A storage node that has never reported a warning proves nothing: the notice may not have reached it.
+        """
+        warning = self._warning
+        if warning is None:
             return
-        self._show(warning)
-        if self._host.ledger.is_storage_node(self._cluster.machine):
-            try:
-                filesystem.write_atomically(self._path, msgspec.json.encode(warning))
-            except OSError as error:
-                _log.warning("%s could not be written: %s", FILE, error.strerror)
+        reporting = reports.keys() & self._host.ledger.storage_nodes()
+        warned = {
+            machine
+            for machine in reporting
+            if any(alarm in LEFT_OUT_ALARMS for alarm in reports[machine].status.storage_alarms)
+        }
+        if warning.shared_with & (reporting - warned):
+            self._host.alarms.clear(warning.alarm)
+            self._warning = None
+            self._save()
+        elif not warned <= warning.shared_with:
+            self._warning = replace(warning, shared_with=warning.shared_with | warned)
+            self._save()
 
     def dismiss(self) -> bool:
         """End the warning from the next boot. Return whether there is one. Raises `OSError`."""
         filesystem.remove(self._path, missing_ok=True)
-        return self._warning is not None
+        has_warning = self._warning is not None
+        self._warning = None
+        return has_warning
+
+    def _save(self) -> None:
+        try:
+            if self._warning is None:
+                filesystem.remove(self._path, missing_ok=True)
+            else:
+                filesystem.write_atomically(self._path, msgspec.json.encode(self._warning))
+        except OSError as error:
+            _log.warning("%s could not be written: %s", FILE, error.strerror)
 
     def _show(self, warning: _SavedWarning) -> None:
         if self._warning is not None:

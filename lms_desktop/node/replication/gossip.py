@@ -27,7 +27,7 @@ from lms_desktop.node.raft.configuration import quorum_value
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.transport.authenticator import MAX_REJECTED_ATTEMPTS
 from lms_desktop.node.transport.peer_transport import ONLINE_TIMEOUT_MS, Address, PeerTransport, Sender
-from lms_desktop.protocol.alarms import STORAGE_ALARMS, Capability
+from lms_desktop.protocol.alarms import GOSSIPED_ALARMS, Capability
 from lms_desktop.protocol.peers import (
     MAX_REPORTED_ATTEMPTS,
     Header,
@@ -241,7 +241,7 @@ class Gossip:
             tuple(self._attempts_to_report()[-MAX_REPORTED_ATTEMPTS:]),
             local.announcement,
             local.survivor,
-            storage_alarms=tuple(alarm for alarm in STORAGE_ALARMS if alarm in self._host.alarms),
+            storage_alarms=tuple(alarm for alarm in GOSSIPED_ALARMS if alarm in self._host.alarms),
         )
 
     def _send_if_due(self, machine: int, status: MachineStatus) -> None:

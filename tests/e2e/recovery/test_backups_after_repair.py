@@ -4,6 +4,7 @@ import asyncio
 import json
 import shutil
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -21,15 +22,17 @@ from lms_desktop.client.machines.repair import Repair
 from lms_desktop.client.machines.stick_backup import back_up_to_stick
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
-from lms_desktop.demo.nodes import DemoNode
+from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import STUDENTS
+from lms_desktop.node.recovery import left_out
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.repair import RepairAction
 from lms_desktop.school.courses.courses import KeyGenerationRow, list_key_generations
 from lms_desktop.school.schema import Database
 from lms_desktop.views.submissions.sync_status import global_warning_text
-from tests.e2e.lab import COURSE, Classroom
+from tests.e2e.lab import COURSE, DAY_MS, Classroom
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.node.launcher import node_command
 from tests.support.async_tests import async_test
 from tests.support.machines.drives import stick as stick
 from tests.support.people.kits import print_kit
@@ -105,6 +108,28 @@ async def test_a_stick_keeps_what_a_repair_missed_until_an_administrator_discard
     await backup.discard_backups(ines, divergent)
     await to_stick(teacher, stick)
     assert not missed.exists()
+
+
+@async_test
+async def test_a_flat_clock_battery_does_not_change_which_backups_are_kept(one: Drill, stick: Path) -> None:
+    shutil.copytree(one.sticks[1], stick, dirs_exist_ok=True)
+    missed = latest_backup(stick)
+    (spare,) = create_demo_nodes(one.school.folder, ("S",), command=node_command(ahead_ms=-12 * 365 * DAY_MS))
+    with closing(spare):
+        await spare.restart()
+        await repair_school(spare.link, one.kit, one.sticks[0], lost="A")
+        await settle(spare)
+        ines = await session_at(one.school, spare, "ines")
+        await backup.configure_backup(ines, folder="", hour=2, keep=1)
+        for person in STUDENTS[1:3]:
+            await people.add_person(ines, person=person)
+            added_at = (await spare.status()).applied
+            await to_stick(ines, stick)
+        assert [each.name for each in await backup.find_divergent_backups(ines, stick)] == [missed.name]
+    newest, kept = list_backups(stick)
+    assert kept.path == missed
+    assert newest.header is not None
+    assert newest.header.index >= added_at
 
 
 @async_test
@@ -263,6 +288,35 @@ async def test_a_trial_restore_warns_everyone_and_stops_no_backups(one: Drill, s
     summary = await repair_school(first.link, one.administrator)
     assert summary.plan.action is RepairAction.ADD_FILES
     assert not await is_left_out(first)
+
+
+@async_test
+async def test_a_workstation_warns_until_an_administrator_chooses_on_a_storage_computer(
+    five: Drill, stick: Path
+) -> None:
+    first, second, desk, spare = await five.turn_on("ABDN")
+    await settle(first, second, desk)
+    await to_stick(await session_at(five.school, first), stick)
+    await restore_latest(spare, stick, five.kit.recovery_key, "", username="")
+
+    async def has_heard_from_storage() -> bool:
+        saved = [node.data / left_out.FILE for node in (second, desk)]
+        return all(
+            path.exists() and first_id in json.loads(path.read_text())["shared_with"] for path in saved
+        )
+
+    first_id = (await first.link.hello()).machine
+    await eventually(has_heard_from_storage)
+    spare.stop()
+    desk.stop()
+    await desk.restart()
+    assert await is_left_out(desk)
+
+    async def is_dismissed() -> bool:
+        return not any([await is_left_out(node) for node in (second, desk)])
+
+    await repair_school(first.link, five.administrator)
+    await eventually(is_dismissed)
 
 
 @pytest.mark.slow

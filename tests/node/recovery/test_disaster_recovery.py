@@ -180,7 +180,7 @@ def test_machine_keeps_its_records_until_someone_confirms(
 
 
 @pytest.mark.parametrize("is_storage_node", [True, False])
-def test_a_storage_node_remembers_that_it_was_left_out(
+def test_a_machine_remembers_that_it_was_left_out(
     replica: LedgerReplica, tmp_path: Path, is_storage_node: bool
 ) -> None:
     school = LogBuilder()
@@ -197,9 +197,40 @@ def test_a_storage_node_remembers_that_it_was_left_out(
     announce(notifier, school, school.sign(school.admin, recovery_command(school, machine=9)))
     assert Alarm.RECOVERED_ELSEWHERE in alarms
     notifier, alarms = boot()
-    assert (Alarm.RECOVERED_ELSEWHERE in alarms) == is_storage_node
+    assert Alarm.RECOVERED_ELSEWHERE in alarms
+    notifier, alarms = boot(ClusterInfo(school.cluster_id, 1, 5, {}))
+    assert not alarms, "an administrator has added it to the same school again"
     notifier, alarms = boot(ClusterInfo(school.cluster_id, 2, 4, {}, bytes([1]) * 16))
     assert not alarms, "it has since joined the repaired school"
+
+
+def test_a_warning_ends_when_a_storage_node_has_dismissed_its_own(
+    replica: LedgerReplica, tmp_path: Path
+) -> None:
+    school = LogBuilder()
+    for number in (4, 6):
+        school.add_machine(f"Lab-{number}", number)
+        school.execute(school.admin, MachineUpdate(number, None, False, None, False))
+    replica.apply(school.entries)
+    cluster = ClusterInfo(school.cluster_id, 1, 4, {})
+
+    def boot() -> tuple[EpochNotifier, AlarmRegistry]:
+        alarms = AlarmRegistry()
+        return make_notifier(cluster, replica, alarms, Lifecycle(MachineState.MEMBER), tmp_path), alarms
+
+    def warns_after(machine: int, *reported: Alarm) -> bool:
+        notifier, alarms = boot()
+        report: Any = SimpleNamespace(status=SimpleNamespace(storage_alarms=reported))
+        notifier.left_out.follow_storage_nodes({machine: report})
+        return bool(alarms)
+
+    announce(boot()[0], school, school.sign(school.admin, recovery_command(school, machine=9)))
+    assert warns_after(2), "the notice may not have reached that storage node"
+    assert warns_after(2, Alarm.NEWER_RECORDS)
+    assert warns_after(6, Alarm.NEWER_RECORDS)
+    assert warns_after(6), "a workstation does not decide for others"
+    assert not warns_after(2, Alarm.DISK_LOW)
+    assert not boot()[1]
 
 
 @async_test
