@@ -70,7 +70,14 @@ from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.paper.placements import UNASSIGNED, PileEdit, get_page_student
 from lms_desktop.school.paper.print_runs import SPARE, PrintRun
 from lms_desktop.school.paper.scans import StoredScan
-from lms_desktop.school.records import RecordContent, RecordSave, RecordShare, get_records, list_records
+from lms_desktop.school.records import (
+    RecordContent,
+    RecordRow,
+    RecordSave,
+    RecordShare,
+    get_records,
+    list_records,
+)
 from lms_desktop.school.recovery.orphans import replacement_client_session
 from lms_desktop.school.report_cards.closed_terms import TermClose
 from lms_desktop.school.report_cards.seals import CardIssue
@@ -303,6 +310,17 @@ class _Restorer:
         recent = [item for item, position in positions.items() if position > repaired_at]
         require_seen(change, recent, self._lost.replaced.values())
 
+    async def _without_older_versions(self, change: LostChange, rows: Sequence[RecordRow]) -> list[RecordRow]:
+        """Leave out the versions that precede a change which names none, such as any save of a script.
+
+        Otherwise, in a school that was repaired before, every version since then would count as newer. The
+        last repair has usually lost the change. Times only add a refusal, in case an earlier repair did.
+        """
+        *_earlier, last = await self._session.query(list_epochs)
+        return [
+            row for row in rows if row.position > last.position or row.timestamp > change.details.timestamp
+        ]
+
     async def _refuse_duplicate_class(self, command: Command) -> None:
         if isinstance(command, CohortCreate):
             classes = await load_cohorts(self._session, command.year or None)
@@ -365,6 +383,8 @@ class _Restorer:
         address = command.address
         if not (content.MERGED or content.APPEND_ONLY):
             rows = await self._session.query(list_records, command.type, 0, *address)
+            if not any(change.seen_versions):
+                rows = await self._without_older_versions(change, rows)
             await self._refuse_newer_version(change, {row.item: row.position for row in rows})
         if isinstance(content, LessonChange):  # Leave out the marks of lost accounts.
             marks = tuple(each for each in content.marks if each.student < change.details.first_new_person)

@@ -20,6 +20,7 @@ from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import open_submission
 from lms_desktop.client.messages.threads import ask_instructor, list_own_threads
 from lms_desktop.client.people.people import add_person
+from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.recovery.rejected_changes import can_resend
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.recovery.unsent_work import UnsentItem, UnsentWork, save_copies
@@ -38,6 +39,7 @@ from lms_desktop.school.audit.audit import list_erasable_entries, list_last_eras
 from lms_desktop.school.audit.held_changes import Review
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import list_keys_by_username
+from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.trust.primitives import SigningKey
 from tests.e2e.lab import DAY_MS, read_single_file, submit_file
 from tests.node.launcher import node_command
@@ -393,3 +395,37 @@ async def test_send_again_keeps_newer_versions_although_the_clock_is_years_behin
         saved = (await grading_row(teacher, work)).saved_grade
         assert saved is not None
         assert saved.points == 1400
+
+
+@async_test
+async def test_an_earlier_repair_does_not_stop_a_change_that_names_no_version(one: Drill) -> None:
+    async def go_back(epoch: int, until_ms: int) -> Session:
+        await repair_school(node.link, one.kit, until_ms=until_ms, choose=lambda each: each.epoch == epoch)
+        await settle(node)
+        return await session_at(one.school, node)
+
+    async def save(session: Session, slot: int, title: str) -> None:
+        with patch.object(QuizDraft, "EDITABLE", False):  # 0.4.0 names no base.
+            await save_record(session, QuizDraft(title), course=course_id, slot=slot)
+
+    (node,) = await one.turn_on("A")
+    await settle(node)
+    teacher = await go_back(1, one.weeks[1].ended_ms)
+    course_id = (await course.get_assignment(teacher, one.weeks[0].assignment)).course
+    for slot in (1, 2):
+        await save(teacher, slot, "First")
+    until_ms = (await node.status()).timestamp_ms
+
+    async def has_time_passed() -> bool:
+        return await teacher.now_ms() > until_ms
+
+    await eventually(has_time_passed)
+    for slot in (1, 2):
+        await save(teacher, slot, "Lost")
+    teacher = await go_back(2, until_ms)
+    await save(teacher, 2, "Newer")
+
+    lost = [item.change for item in await list_unsent(teacher) if item.change]
+    await restore_changes(teacher, [change for change in lost if isinstance(change.plaintext, QuizDraft)])
+    saved = await load_records(teacher, QuizDraft, course=course_id)
+    assert {each.row.slot: each.content.title for each in saved} == {1: "Lost", 2: "Newer"}
