@@ -12,6 +12,7 @@ from typing import Any
 
 import msgspec
 
+from lms_desktop import wire
 from lms_desktop.cli.node import parse_options
 from lms_desktop.node import node, service
 from lms_desktop.node.machine import identity, runtime
@@ -35,6 +36,7 @@ class Settings(msgspec.Struct, omit_defaults=True):
         fake_hardware: Derive the MAC address from the node's one-letter name.
         protocols: The lowest and highest supported version of the local protocol.
         version: The program version that the node reports.
+        rules_version: The newest rules version that the node supports, which keeps its school on that one.
         refuse_connections: Listen on other ports than the advertised ones, which acts like a firewall.
         inject_faults: Signal processes at a trace point. To arm this, write `TRIGGER_FILE` next to the data
             folder, with the trace point, the number of hits to skip, comma-separated process IDs and a signal
@@ -49,6 +51,7 @@ class Settings(msgspec.Struct, omit_defaults=True):
     fake_hardware: bool = False
     protocols: tuple[int, int] | None = None
     version: str = ""
+    rules_version: int = 0
     refuse_connections: bool = False
     inject_faults: bool = False
     tutor_worker: bool = True
@@ -125,6 +128,8 @@ def main(settings: Settings, arguments: list[str]) -> int:
             vars(module).update(PROTOCOLS=settings.protocols)
     if settings.version:
         vars(node).update(__version__=settings.version)
+    if settings.rules_version:
+        vars(wire).update(RULES_VERSION=settings.rules_version)
     if settings.refuse_connections:
         vars(peer_transport).update(RouterSocket=_hidden_listener)
     if not settings.tutor_worker:

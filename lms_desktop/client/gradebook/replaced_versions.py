@@ -73,6 +73,11 @@ class ReplacedVersion:
         title = self.current.title if isinstance(self.current, ManualColumn | QuizDraft) else self.row.title
         return " · ".join(filter(None, (record_label(self.row.type), title, self.row.student_name)))
 
+    @property
+    def is_of_published_quiz(self) -> bool:
+        """Whether one side published a quiz while the other edited its draft, which no longer affects it."""
+        return _was_published(self.replaced, self.current)
+
     def describe(self, book: Gradebook) -> list[HeldValue]:
         """Return the values that restoring it changes, as far as they can be put into words."""
         match self.base, self.replaced, self.current:
@@ -99,6 +104,12 @@ class ReplacedVersion:
                 changes.set_archived(self.address.slot, restored.deleted),
             ]
         return []
+
+
+def _was_published(one: RecordContent | None, other: RecordContent | None) -> bool:
+    return (
+        isinstance(one, QuizDraft) and isinstance(other, QuizDraft) and one.published_as != other.published_as
+    )
 
 
 def _describe_setting(
@@ -183,7 +194,7 @@ def _reapply(
             with suppress(MissingCategoryError):
                 scheme = merge_schemes(old, edited, kept)
                 return CourseScheme(scheme), not find_unapplied(old, kept, scheme)
-        case _ if base is not None and current is not None:
+        case _ if base is not None and current is not None and not _was_published(replaced, current):
             if merged := merge_records(base, replaced, current):
                 return merged, True
     return replaced, False

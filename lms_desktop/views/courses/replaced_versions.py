@@ -104,7 +104,14 @@ class ReplacedVersionsDialog(Dialog):
             replaced = value.held[:MAX_SHOWN_CHARACTERS]
             current = value.current[:MAX_SHOWN_CHARACTERS]
             lines.append(text.format(field=value.field, replaced=replaced, current=current))
-        if not version.keeps_both:
+        if version.is_of_published_quiz:
+            lines.append(
+                _(
+                    "This quiz was published without the changes to its draft. If you still need them, make "
+                    "them in the published quiz."
+                )
+            )
+        elif not version.keeps_both:
             lines.append(_("Restoring it undoes the other change. Release a restored grade again."))
         return "\n".join(lines)
 
