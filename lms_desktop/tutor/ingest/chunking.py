@@ -168,7 +168,7 @@ _MIN_ENCODED_CHARS: Final = 400  # a few bytes or one hash may be an example in 
 _EXPONENT: Final = re.compile(r"(?<=[0-9])(?=[⁰¹²³⁴-⁹⁻])")  # NFKC alone would turn 2⁸ into 28
 
 # An end-of-line hyphen, but not a suspended one as in "pre- and postfix".
-_HYPHENATED: Final = re.compile(r"\b(\w+)[-‐] *\n *(?!(?:and|or|to|und|oder|bis|et|ou|y|o)\b)([^\W\d_]+)")
+_HYPHENATED: Final = re.compile(r"( ?)\b(\w+)[-‐] *\n *(?!(?:and|or|to|und|oder|bis|et|ou|y|o)\b)([^\W\d_]+)")
 _TIMED_LINE: Final = re.compile(rf"^{TIME_MARK}(\d{{1,9}}) (.*\S)", re.MULTILINE)
 
 
@@ -346,19 +346,24 @@ def _join_hyphenated(pages: Mapping[int, str]) -> dict[int, str]:
     """Rejoin the words that are hyphenated across lines.
 
     The hyphen is kept if the word seems to be a compound, judging by the other words in the document.
+    In prose, the word moves to the next line. Merging the two lines would double the width by which
+    `mark_breaks` tells a full line from the end of a paragraph.
     """
     unbroken = _HYPHENATED.sub(" ", "\n".join(pages.values())).lower()
     words = {match[0] for match in re.finditer(r"\w+", unbroken)}
     prefixes = set(re.findall(r"\b(\w+)-\w", unbroken))
 
     def join(match: re.Match[str]) -> str:
-        head, tail = match.groups()
+        space, head, tail = match.groups()
         is_compound = (head + tail).lower() not in words and (
             not head.isalpha()
             or (tail[0].isupper() and not head.isupper())
             or (len(head) > 3 and head.lower() in (words if tail in words else prefixes))
         )
-        return f"{head}{'-' * is_compound}{tail}"
+        line = match.string[match.string.rfind("\n", 0, match.start()) + 1 : match.start()]
+        if space and line.strip() and not line.startswith((CODE_MARK, CELL_MARK)):
+            space = LINE_BREAK
+        return f"{space}{head}{'-' * is_compound}{tail}"
 
     return {page: _HYPHENATED.sub(join, text) for page, text in pages.items()}
 
@@ -418,10 +423,12 @@ def _find_boilerplate(pages: Collection[Sequence[str]]) -> list[set[int]]:
     """
     page_counts = Counter(line for lines in pages for line in set(lines) if _TWO_LETTERS.search(line))
     threshold = max(_MIN_BOILERPLATE_PAGES, len(pages) / 2)
+    running = {line for line, count in page_counts.items() if count >= threshold}
+    running |= _find_alternating_lines(list(pages))
     boilerplate = []
     page_numbers = []
     for lines in pages:
-        repeated = {index for index, line in enumerate(lines) if page_counts[line] >= threshold}
+        repeated = {index for index, line in enumerate(lines) if line in running}
         rest = [index for index, line in enumerate(lines) if line and index not in repeated]
         boilerplate.append(repeated)
         page_numbers.append(
@@ -434,6 +441,19 @@ def _find_boilerplate(pages: Collection[Sequence[str]]) -> list[set[int]]:
     if sum(map(bool, page_numbers)) < threshold:
         return boilerplate
     return [first | second for first, second in zip(boilerplate, page_numbers, strict=True)]
+
+
+def _find_alternating_lines(pages: Sequence[Sequence[str]]) -> set[str]:
+    """Return the lines that are on every left-hand page, or on every right-hand page after the first.
+
+    A book has different footers on facing pages, and often none on a chapter's first page, so that each
+    is on fewer than half of the pages.
+    """
+    alternating: set[str] = set()
+    for side in (pages[1::2], pages[2::2]):
+        if len(side) >= _MIN_BOILERPLATE_PAGES:
+            alternating.update(filter(_TWO_LETTERS.search, set(side[0]).intersection(*side)))
+    return alternating
 
 
 def _find_toc_lines(lines: Sequence[str], page_count: int) -> range:

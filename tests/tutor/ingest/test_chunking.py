@@ -189,6 +189,27 @@ def test_headers_and_footers_are_removed_without_shifting_offsets() -> None:
         assert normalize_whitespace(text).startswith(passage.text, passage.start)
 
 
+def test_footers_that_differ_on_facing_pages_are_removed() -> None:
+    footers = ["", *["\nRivers and Seas", "\nNorthfield Press"] * 3]
+    bodies = [f"Water number {number} flows to the sea." for number in range(len(footers))]
+    pages = {index + 1: bodies[index] + footer for index, footer in enumerate(footers)}
+    assert [passage.text for passage in chunk_document(1, pages)] == bodies
+
+
+def test_hyphenation_does_not_make_a_full_line_end_its_sentence() -> None:
+    page = (
+        "Rivers carry sand and mud from the moun-\n"
+        "tains down to the plains and to the sea.\n"
+        "The longest of those in Africa is called\n"
+        "Nile, and it flows north through Egypt."
+    )
+    (passage,) = chunk_document(1, {1: page})
+    assert [passage.text[start:end] for start, end in passage.sentences] == [
+        "Rivers carry sand and mud from the mountains down to the plains and to the sea.",
+        "The longest of those in Africa is called Nile, and it flows north through Egypt.",
+    ]
+
+
 def test_mid_page_sidebar_is_removed() -> None:
     sidebar = "The source\nThe delta\nNorthfield School"
     facts = [

@@ -26,3 +26,8 @@ def test_headings_that_the_text_repeats_are_topics_in_its_spelling() -> None:
 
 def test_a_text_without_headings_has_no_topics() -> None:
     assert find_topics(chunk_page(1, 1, "Ice floats on water. Ice is less dense than water.")) == ()
+
+
+def test_the_label_of_a_diagram_is_not_a_topic() -> None:
+    page = "Sunlight zone\n\n0 to 200 m\n\nAlgae need the sunlight zone. The sunlight zone is thin."
+    assert find_topics(chunk_page(1, 1, page)) == ()
