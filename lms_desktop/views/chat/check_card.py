@@ -184,6 +184,8 @@ class CheckCard(QWidget):
     def _open(self) -> None:
         self.check.is_open = True
         self._advance()
+        texts = self._card.findChildren(RichTextLabel)  # the focus skips them
+        announce(self, " ".join(text.plain_text() for text in texts if text.isVisibleTo(self._card)))
 
     def _check(self) -> None:
         self.check.check()
@@ -214,9 +216,9 @@ class CheckCard(QWidget):
                 current = hint
             if not walkthrough.shown[-1].is_done:
                 stops = list(controls(hint))
-            stops = [stop for stop in stops if not isinstance(stop, RichTextLabel)]
         elif self.check.is_checked:
             stops = [stop for stop in stops if isinstance(stop, QPushButton)]
+        stops = [stop for stop in stops if not isinstance(stop, RichTextLabel)]
         if stops:
             stops[0].setFocus()
         self.advanced.emit(current)

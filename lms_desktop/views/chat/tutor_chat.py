@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -15,6 +15,7 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.exports import remember_export
+from lms_desktop.client.files.local_autosaves import SavedText
 from lms_desktop.client.files.printouts import safe_file_name
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.session import Role
@@ -538,12 +539,22 @@ class TutorChatPage(Page):
                 self._exchanges.removeWidget(card)
                 card.deleteLater()
             # Owned by the shell, so the answer keeps streaming if the user leaves the page.
-            self.context.run_in_background(
-                chat.ask(
-                    text, attached_text=attached_text, confirmed=confirmed, study=study, explains=explains
-                )
+            answering = chat.ask(
+                text, attached_text=attached_text, confirmed=confirmed, study=study, explains=explains
             )
+            self.context.run_in_background(self._discard_autosave_after(answering, chat))
             self._update_controls()
+
+    async def _discard_autosave_after(self, answering: Awaitable[None], chat: TutorChat) -> None:
+        """Wait for an answer, and delete the autosave of its question even if this page has closed."""
+        await answering
+        state = chat.states[-1]
+        if state.exchange is None or self.session.locked:
+            return
+        name, _attachment = api.question_autosave_names(self._course, self._assignment)
+        saved = await self.session.local_autosaves.load(name, SavedText)
+        if saved is not None and saved.text.strip() == state.question:
+            self.session.local_autosaves.save_soon(name, None)
 
     def _retry(self, state: ExchangeState) -> None:
         """Repeat a question that failed, or whose explanation was deferred."""

@@ -213,6 +213,7 @@ def test_student_fails_a_check_gets_a_hint_and_passes(
     say(mia, WHY_HOT)
     mia.press(f"{CHECK}.open")
     assert mia.find(f"{CHECK}.item.text").plain_text() == HEAT.text
+    assert isinstance(mia.window.focusWidget(), QRadioButton), "she can answer without another click"
 
     reply_to_check(mia, 1)
     assert "Incorrect. Try again." in mia.visible_text()

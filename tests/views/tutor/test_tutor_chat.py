@@ -253,6 +253,24 @@ def test_unsent_question_survives_navigation(mia: Actor) -> None:
     mia.wait_until(lambda: mia.page.is_loaded and mia.page.composer.toPlainText() == "Half a question")
 
 
+def test_a_question_answered_after_leaving_the_page_is_not_restored(mia: Actor) -> None:
+    route = mia.window.shell._route
+    page = mia.page
+    chat = page._chat
+    mia.run.until(
+        lambda: page._state is not None and page._state.state == "ready", timeout_s=INDEXING_TIMEOUT_S
+    )
+    mia.settle()
+    page.composer.setPlainText("What is a loop?")
+    page.ask()
+    mia.window.shell.navigate(Route("grades"))
+    mia.wait_until(lambda: chat.states and chat.states[0].exchange is not None)
+    mia.settle()
+    mia.window.shell.navigate(route)
+    mia.wait_until(lambda: mia.page.is_loaded and mia.page._autosave._is_loaded)
+    assert mia.page.composer.toPlainText() == ""
+
+
 def test_answer_from_records_is_refreshed_and_links_to_assignment(mia: Actor) -> None:
     details, user_id = load_course(mia), mia.window.session.person.number
     fields = {
