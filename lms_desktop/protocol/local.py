@@ -327,7 +327,7 @@ class NodeStatus(Extensible):
     @property
     def is_alone(self) -> bool:
         """Whether this machine keeps its disk and too few others are on, so it need not stay on to sync."""
-        return self.quorum_shortfall is not None and not self.guest
+        return self.has_too_few_voters and not self.guest
 
     @property
     def may_need_repair(self) -> bool:

@@ -9,11 +9,13 @@ from enum import Enum, auto
 
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import MachineInfo, NodeStatus, QuorumShortfall
 
 VOTER_ROLES = ("leader", "voter")
 SAFE_STORAGE_NODES = 3
 MAX_NAMES = 3
+FILE_ALARMS = frozenset((Alarm.BLOB_STORE_FULL, Alarm.BLOB_STORE_DAMAGED, Alarm.BLOBS_MISSING))
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,6 +26,7 @@ class LabComputer:
         is_storage: It stores every file. Storage nodes beyond the voters are on standby.
         is_joining: It is a storage node that does not vote, and has yet to copy every file.
         needs_repair: Its records are damaged, have diverged or were rolled back.
+        lacks_files: It has no room for more files, or some of its files are missing or damaged.
     """
 
     name: str
@@ -34,6 +37,7 @@ class LabComputer:
     is_gpu_host: bool = False
     is_joining: bool = False
     needs_repair: bool = False
+    lacks_files: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,14 +46,16 @@ class Lab:
 
     Attributes:
         has_quorum: A leader can commit entries.
-        is_cut_off: The observing node has stopped applying entries, so its view may be out of date.
+        is_cut_off: The observing node no longer follows the school, so its view may be out of date.
         needs_repair: Turning computers on would not help, because the voters disagree or were rolled back.
+        shortfall: Set once the observing node has been without a leader for longer than an election takes.
     """
 
     computers: tuple[LabComputer, ...]
     has_quorum: bool = True
     is_cut_off: bool = False
     needs_repair: bool = False
+    shortfall: QuorumShortfall | None = None
 
 
 class LabState(Enum):
@@ -96,16 +102,19 @@ def observe_lab(machines: Sequence[MachineInfo], status: NodeStatus) -> Lab:
             is_gpu_host=row.gpu_host,
             is_joining=row.storage_node and row.role not in VOTER_ROLES and not row.has_all_files,
             needs_repair=row.rolled_back or row.is_damaged or bool(row.diverged_at),
+            lacks_files=not FILE_ALARMS.isdisjoint(row.storage_alarms),
         )
         for row in sorted(machines, key=lambda row: row.name.casefold())
         if row.active
     )
-    is_split = status.is_halted and not status.is_cut_off
+    alarms = {active.alarm for active in status.alarms}
+    is_split = Alarm.EPOCH_CONFLICT in alarms or (status.is_halted and not status.is_cut_off)
     return Lab(
         computers,
         has_quorum=status.quorum,
-        is_cut_off=status.is_cut_off,
+        is_cut_off=status.is_cut_off or status.is_left_out or Alarm.DISK_FULL in alarms,
         needs_repair=status.majority_rollback is not None or is_split,
+        shortfall=status.quorum_shortfall,
     )
 
 
@@ -138,7 +147,7 @@ def assess_lab(lab: Lab) -> LabHealth:
 
 
 def _is_working(computer: LabComputer) -> bool:
-    return computer.is_on and not computer.needs_repair
+    return computer.is_on and not (computer.needs_repair or computer.lacks_files)
 
 
 def _assess_without_leader(lab: Lab) -> LabHealth:
@@ -147,7 +156,12 @@ def _assess_without_leader(lab: Lab) -> LabHealth:
         return LabHealth(LabState.STOPPED, _("Syncing has stopped."), _repair_advice(broken))
     if len(lab.computers) == 1:
         return LabHealth(LabState.ELECTING, _("The school is starting."))
-    return LabHealth(LabState.ELECTING, _("Electing a leader."), _("Syncing continues in a moment."))
+    if lab.shortfall is None:
+        return LabHealth(LabState.ELECTING, _("Electing a leader."), _("Syncing continues in a moment."))
+    if lab.shortfall.count > 0:  # Other computers see voters that this one cannot reach.
+        return LabHealth(LabState.STOPPED, _("Syncing has stopped."), lab.shortfall.message)
+    advice = _("The storage computers have no leader yet. If this lasts, check their clocks and the network.")
+    return LabHealth(LabState.STOPPED, _("Syncing has stopped."), advice)
 
 
 def _assess_running(lab: Lab, spare: int) -> LabHealth:
@@ -163,6 +177,10 @@ def _assess_running(lab: Lab, spare: int) -> LabHealth:
         if spare > 0:
             return LabHealth(LabState.DEGRADED, headline, _("Class would continue after another failure."))
         return LabHealth(LabState.AT_RISK, headline, _("One more failure would stop syncing."))
+    if incomplete := [computer.name for computer in storage if computer.lacks_files]:
+        state = LabState.DEGRADED if spare > 0 else LabState.AT_RISK
+        names = summarize_names(incomplete, shown=MAX_NAMES)
+        return LabHealth(state, _("Files are missing or cannot be stored on {names}.").format(names=names))
     headline = _("The school is running.")
     if spare > 0:
         advice = ngettext(

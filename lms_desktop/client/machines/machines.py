@@ -443,7 +443,7 @@ def check_machine_shutdown(machine: MachineInfo, overview: MachinesOverview) -> 
     """
     if not machine.online:
         return MachineShutdownCheck(None, "")
-    if _keeps_unsynced_work(machine, overview):
+    if _keeps_unsynced_work(machine, overview) and machine.machine != overview.gateway:
         # Not "Yes", for which people wait before they delete a computer's data.
         return MachineShutdownCheck(True, _("Can be off, not synced yet"))
     if machine.unsynced:

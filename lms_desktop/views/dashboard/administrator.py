@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Sequence
 from functools import partial
 
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QPushButton, QWidget
 
-from lms_desktop.client.errors import ClientError
+from lms_desktop.client.errors import ClientError, NodeUnreachableError
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.machines.machines import load_lab, load_space_warning
 from lms_desktop.client.overview import dashboard as api
@@ -96,8 +95,12 @@ class AdministratorDashboard(TeachingDashboard):
             self.tasks.start(self._load_lab(), key="lab")
 
     async def _load_lab(self) -> None:
-        with contextlib.suppress(ClientError):  # The window reports a lost connection.
+        try:
             self.lab.show_lab(await load_lab(self.session))
+        except NodeUnreachableError:
+            self.lab.show_unreachable()
+        except ClientError:
+            pass  # The next poll tries again.
 
     async def _check_space(self) -> None:
         """Load any warning about storage space, and redraw the page if it has changed.
@@ -152,7 +155,8 @@ class AdministratorDashboard(TeachingDashboard):
         if overview.backup_warning:
             lines.insert(0, ("alert", "warning", overview.backup_warning))
         else:
-            lines.append(("shield", "muted", _describe_backup(overview, self.zone)))
+            icon_name = "alert" if overview.last_backup_ms is None else "shield"
+            lines.append((icon_name, "muted", _describe_backup(overview, self.zone)))
         self._lab_details.addWidget(divider())
         for icon_name, tone, text in lines:
             line = hbox(IconLabel(icon_name, tone, 18), label(text, wrap=True), gap=16, margins=(4, 0, 0, 0))

@@ -7,7 +7,7 @@ The picture is a label, so that a screen reader reaches its description like any
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from math import ceil
 
 from PySide6.QtCore import QEvent, QPoint, QPointF, QRect, QRectF, QSize, Qt
@@ -68,6 +68,7 @@ class LabView(QWidget):
     def __init__(self) -> None:
         super().__init__()
         self.health: LabHealth | None = None
+        self._lab: Lab | None = None
         self._mark = IconLabel("info", "accent", 26)
         self._headline = label("", "section", wrap=True)
         self._advice = label("", "muted", wrap=True)
@@ -77,6 +78,7 @@ class LabView(QWidget):
 
     def show_lab(self, lab: Lab) -> None:
         """Update the sentence and the picture. A screen reader speaks a sentence that has changed."""
+        self._lab = lab
         health = assess_lab(lab)
         if self.health is not None and health != self.health:
             announce(self, health.sentence)
@@ -88,6 +90,11 @@ class LabView(QWidget):
         self._advice.setVisible(bool(health.advice))
         self.picture.show_computers(lab.computers, health.state)
         set_visible(self.picture, len(lab.computers) > 1)
+
+    def show_unreachable(self) -> None:
+        """Withdraw the last verdict, because this computer's node has stopped answering."""
+        if self._lab is not None:
+            self.show_lab(replace(self._lab, is_cut_off=True))
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,6 +118,8 @@ def _look(computer: LabComputer, state: LabState) -> _Look:
         return _Look(_("Online"), "success_soft", "success")
     if computer.is_voter and state in (LabState.STOPPED, LabState.ELECTING):
         return _Look(_("Voting") if state is LabState.ELECTING else _("Waiting"), "warning_soft", "warning")
+    if computer.lacks_files:
+        return _Look(_("Check its disk"), "warning_soft", "warning", "alert")
     if computer.is_leader:
         return _Look(_("Leader"), "accent", "on_accent")
     if computer.is_joining:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QSizePolicy, QTabWidget, QWidget
 
+from lms_desktop.client.errors import NodeUnreachableError
 from lms_desktop.client.formatting import format_size, format_time_ago, now_ms
 from lms_desktop.client.machines import machines as api
 from lms_desktop.client.machines.updates import UpdateProgress, format_names, upgrade_rules_version
@@ -208,7 +209,7 @@ class MachinesPage(Page):
         self._repair_button.hide()
         return (
             critical(self._alarm),
-            self._storage_warning,
+            critical(self._storage_warning),
             self.space.forecast,
             self._divergence,
             self._repair_button,
@@ -333,7 +334,11 @@ class MachinesPage(Page):
         )
 
     async def load(self) -> None:
-        overview = await api.load_overview(self.session)
+        try:
+            overview = await api.load_overview(self.session)
+        except NodeUnreachableError:
+            self.lab.show_unreachable()
+            raise
         if self._overview is None or overview.online_storage != self._overview.online_storage:
             self._is_space_stale = True
         if self._is_space_stale and not self.tasks.is_running("space"):

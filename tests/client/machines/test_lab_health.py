@@ -5,7 +5,8 @@ from msgspec.structs import replace
 
 from lms_desktop.client.machines.lab_health import LabHealth, LabState, assess_lab, observe_lab
 from lms_desktop.client.overview.inbox import InboxKind, list_offline_items
-from lms_desktop.protocol.local import MachineInfo, NodeStatus
+from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.local import ActiveAlarm, MachineInfo, NodeStatus, QuorumShortfall
 from lms_desktop.school.deadlines import DAY, MINUTE
 
 STATUS = NodeStatus("voter", 1, 1, 5, 5, b"", b"", 0, True, ())
@@ -60,6 +61,42 @@ def test_workstations_and_removed_computers_that_are_off_are_normal() -> None:
 
 def test_a_lab_without_a_leader_is_not_called_running() -> None:
     assert assess("ABC", "A", status=replace(STATUS, quorum=False)).state is LabState.ELECTING
+
+
+@pytest.mark.parametrize(
+    ("shortfall", "advice"),
+    [(QuorumShortfall(0, ()), "no leader yet"), (QuorumShortfall(1, ("B", "C")), "Turn on B or C")],
+)
+def test_an_election_that_drags_on_is_not_promised_to_end(shortfall: QuorumShortfall, advice: str) -> None:
+    health = assess("ABC", status=replace(STATUS, quorum=False, quorum_shortfall=shortfall))
+    assert health.state is LabState.STOPPED
+    assert advice in health.advice
+
+
+@pytest.mark.parametrize("voters", ["A", "ABC"])
+@pytest.mark.parametrize(
+    ("alarm", "state"),
+    [
+        (Alarm.RECOVERED_ELSEWHERE, LabState.CUT_OFF),
+        (Alarm.NEWER_RECORDS, LabState.CUT_OFF),
+        (Alarm.DISK_FULL, LabState.CUT_OFF),
+        (Alarm.EPOCH_CONFLICT, LabState.NEEDS_REPAIR),
+    ],
+)
+def test_a_leader_is_no_comfort_if_work_cannot_reach_the_school(
+    voters: str, alarm: Alarm, state: LabState
+) -> None:
+    assert assess(voters, status=replace(STATUS, alarms=(ActiveAlarm(alarm, ()),))).state is state
+
+
+@pytest.mark.parametrize("alarm", [Alarm.BLOB_STORE_FULL, Alarm.BLOB_STORE_DAMAGED, Alarm.BLOBS_MISSING])
+@pytest.mark.parametrize("others", ["", "BC"])
+def test_a_voter_that_lacks_files_is_no_reserve(alarm: Alarm, others: str) -> None:
+    machines = [replace(machine("A", "leader"), storage_alarms=(alarm,))]
+    machines += [machine(name, "voter") for name in others]
+    health = assess_lab(observe_lab(machines, STATUS))
+    assert health.state is LabState.AT_RISK
+    assert health.headline == "Files are missing or cannot be stored on A."
 
 
 def test_a_removed_computer_does_not_judge_the_others() -> None:

@@ -112,3 +112,14 @@ def test_a_computer_that_is_alone_may_be_shut_down_unless_it_would_lose_its_work
         assert check_lab_shutdown(overview).safe is is_safe
     other = replace(local, is_local=False)  # It may be a guest, or be handing its work to this one.
     assert check_machine_shutdown(other, MachinesOverview((other,), (), alone)).safe is False
+
+
+def test_a_computer_that_others_are_waiting_for_is_not_alone() -> None:
+    local = replace(machine("PC-01", unsynced=8), is_local=True)
+    electing = replace(STATUS, quorum=False, quorum_shortfall=QuorumShortfall(0, ()))
+    assert not check_machine_shutdown(local, MachinesOverview((local,), (), electing)).safe
+    assert not check_lab_shutdown(MachinesOverview((local,), (), electing)).safe
+
+    alone = replace(electing, quorum_shortfall=QuorumShortfall(1, ("PC-02",)))
+    gateway = MachinesOverview((local,), (), alone, gateway=local.machine)
+    assert not check_machine_shutdown(local, gateway).safe
