@@ -11,19 +11,25 @@ from msgspec.structs import replace
 from PySide6.QtCore import QPoint
 from PySide6.QtWidgets import QAbstractButton
 
+from lms_desktop.client.attendance.lesson_key import LessonKey
+from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.class_setup import class_setup
 from lms_desktop.client.class_setup.class_teachers import omit_unneeded_classes
 from lms_desktop.client.cohorts.cohorts import load_cohorts
+from lms_desktop.client.courses import announcements
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.machines.lab_health import Lab, LabComputer
 from lms_desktop.client.overview import dashboard
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.demo.content.terms import define_terms
 from lms_desktop.demo.school import DemoSchool
+from lms_desktop.school.attendance.attendance import Mark, list_attendees
+from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.report_cards.class_teachers import list_class_teachers
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.common import Banner
 from lms_desktop.views.years.calendar_dialog import CalendarDialog
+from tests.support.courses.attendance import mark_lesson
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
 from tests.views.navigation import go, navigate, sign_out
@@ -217,6 +223,27 @@ def test_a_class_is_listed_once_it_has_a_second_course(open_app) -> None:
 
     assert add_subject("Science") == ["Science 8B"]
     assert add_subject("Maths") == ["8B", "Maths 8B", "Science 8B"]
+
+
+@pytest.mark.parametrize("use", ["announcement", "attendance"])
+def test_a_class_is_listed_once_its_page_has_been_used(open_app, use: str) -> None:
+    ines = open_app("A").sign_in("ines")
+    session = ines.window.session
+    ines.run(
+        class_setup.set_up_class(
+            session, title="8B", subject="Science", names=NAMES[0], on_invited=lambda _result: None
+        )
+    )
+    taught = [row for row in ines.run(list_courses(session)) if row.teaches]
+    (page,) = (row for row in taught if row.is_class_page)
+    assert page not in ines.run(omit_unneeded_classes(session, taught))
+    if use == "announcement":
+        ines.run(announcements.publish(session, course=page.course, content=Announcement("Trip", "Friday.")))
+    else:
+        (student,) = ines.run(session.query(list_attendees, page.course))
+        lesson = LessonKey(ines.run(school_today(session)), 1)
+        ines.run(mark_lesson(session, page.course, lesson, {student.student: Mark.ABSENT}))
+    assert page in ines.run(omit_unneeded_classes(session, taught))
 
 
 def test_lasting_invitations_can_be_chosen_before_they_are_printed(open_app) -> None:

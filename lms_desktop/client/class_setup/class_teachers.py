@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from msgspec.structs import replace
 
 from lms_desktop.client.batch import commit, settle_outbox
+from lms_desktop.client.courses.announcements import list_announcements
 from lms_desktop.client.courses.course import edit_course, get_course
 from lms_desktop.client.courses.staff import load_recipients, provision_course
 from lms_desktop.client.courses.terms import load_terms
@@ -20,6 +21,7 @@ from lms_desktop.client.key_sharing.hand_over import can_open_keys, change_instr
 from lms_desktop.client.people.recovery_kit import check_recovery_key
 from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.i18n import _
+from lms_desktop.school.attendance.attendance import list_last_lessons
 from lms_desktop.school.cohorts.cohorts import CohortRow, list_cohorts
 from lms_desktop.school.courses.courses import Course, CourseRow
 from lms_desktop.school.courses.key_holders import list_staff_access
@@ -127,7 +129,8 @@ async def is_records_keeper(session: Session) -> bool:
 async def omit_unneeded_classes(session: Session, courses: Sequence[CourseRow]) -> list[CourseRow]:
     """Return the user's courses without the pages of classes that only repeat one of those courses.
 
-    A class's page is needed once the class has a second course, or the school has a term to report on.
+    A class's page is needed once the class has a second course, or the school has a term to report on, or
+    the page has announcements or attendance of its own.
     """
     if not any(row.is_class_page for row in courses) or await load_terms(session):
         return list(courses)
@@ -139,7 +142,18 @@ async def omit_unneeded_classes(session: Session, courses: Sequence[CourseRow]) 
         subjects = set(cohort.courses) - {page}
         if len(subjects) == 1 and subjects <= own:
             unneeded.add(page)
-    return [row for row in courses if not (row.is_class_page and row.course in unneeded)]
+    return [
+        row
+        for row in courses
+        if not (row.is_class_page and row.course in unneeded) or await _has_content(session, row)
+    ]
+
+
+async def _has_content(session: Session, page: CourseRow) -> bool:
+    """Return whether a class's page has anything that the user can read."""
+    if await list_announcements(session, page.course):
+        return True
+    return page.teaches and bool(await session.query(list_last_lessons, page.course, 1))
 
 
 def is_run_by_one_person(people: Sequence[PersonRow | AccountRow]) -> bool:
