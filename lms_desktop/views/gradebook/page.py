@@ -209,7 +209,11 @@ class GradebookPage(Page, ViewStateMixin):
 
     def _show_status(self, text: str) -> None:
         """Show what the page is waiting for or, if `text` is empty, how to enter grades."""
-        self._status.set_full_text(text or _("Type or paste points. EX exempts."))
+        if self._loader is not None and not self._loader.book.items:
+            hint = _("Add an assignment on the Plan tab, and it will appear here.")
+        else:
+            hint = _("Type or paste points. EX exempts.")
+        self._status.set_full_text(text or hint)
 
     def view_state(self) -> tuple[bool, bool, bool]:
         return self._drafts.isChecked(), self._former.isChecked(), self._extras.isChecked()

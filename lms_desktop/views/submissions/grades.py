@@ -287,7 +287,9 @@ class MyWorkPage(Page):
             ),
         )
         self._detail.addLayout(hbox(open_button, None))
-        self._detail.addWidget(label(status.title, "section", wrap=True))
+        title = label(status.title, "section", wrap=True)
+        title.setMinimumWidth(1)  # or one long word pushes the grade out of the window
+        self._detail.addWidget(title)
         if grade is not None:
             self._detail.addWidget(grade_card(grade, self.context, self._files))
             if grade.content.rubric is not None:

@@ -56,6 +56,16 @@ def test_typed_answer_gets_the_whole_width_and_is_shown_once_submitted(open_app:
         assert noise not in shown
 
 
+def test_a_title_without_spaces_pushes_nothing_out_of_the_window(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    zofia.window.resize(1024, 700)
+    assignment = publish(zofia)
+    edit(zofia, assignment, title="Fieldwork_" * 6)
+    navigate(zofia, "assignment", assignment)
+    ask = zofia.find("assignment.ask")
+    assert ask.visibleRegion().boundingRect() == ask.rect()
+
+
 def test_typed_answer_follows_the_student_and_is_collected(open_app: OpenApp) -> None:
     zofia = open_app("A").sign_in("zofia")
     assignment = start_typing(zofia)
