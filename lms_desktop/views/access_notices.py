@@ -28,7 +28,7 @@ def build_access_notices(page: Page, access: AccessOverview, reload: Callable[[]
             "No instructor can open {n} courses: {titles}. Hand them over with the recovery kit.",
             len(access.without_holder),
         )
-        banners.append(_courses_banner(page, "dashboard.hand_over", text, access.without_holder))
+        banners.append(critical(_courses_banner(page, "dashboard.hand_over", text, access.without_holder)))
     if access.exposed:
         text = ngettext(
             "An old passphrase can read new work in {n} course until its instructor signs in: {titles}.",

@@ -25,6 +25,7 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.dashboard.rows import Meter
 from lms_desktop.views.screen.page import InboxEntry
+from lms_desktop.views.shell.inbox import build_entries
 from lms_desktop.views.widgets.common import Banner
 from lms_desktop.views.widgets.icons import IconTile
 from lms_desktop.views.widgets.lists import ListCard
@@ -122,6 +123,18 @@ def test_a_new_notification_is_shown_without_loading_the_dashboard_again(open_ap
     load.assert_not_called()
 
 
+def test_newer_notifications_cannot_hide_those_about_lost_work(open_app) -> None:
+    mia = open_app("A").sign_in("mia")
+    mia.window.resize(900, 700)  # one column, with the news below the work
+    mia.settle()
+    newer = [InboxItem(InboxKind.FEEDBACK, number, "Feedback", "Algorithms") for number in range(4)]
+    lost = [InboxItem(InboxKind.CONFLICT, -number, "Not graded", "Algorithms") for number in range(1, 5)]
+    mia.page.set_inbox(build_entries([*newer, *lost], Role.STUDENT))
+    rows = [mia.find(f"dashboard.notification.{number}") for number in range(4, 8)]
+    mia.wait_until(lambda: all(row.visibleRegion().boundingRect() == row.rect() for row in rows))
+    assert find_accessibility_problems(mia.window) == []
+
+
 def test_a_student_sees_her_progress_and_reaches_the_tutor_by_keyboard(open_app) -> None:
     mia = open_app("A").sign_in("mia")
     mia.window.resize(1366, 740)
@@ -182,6 +195,15 @@ def test_the_open_dashboard_names_a_storage_computer_that_goes_off(open_app) -> 
     assert find_accessibility_problems(ines.window) == []
     ines.run(ines.school.kill(ines.school.node("C")))
     ines.wait_for_text("Syncing has stopped.\nNot enough computers are online. Turn on B or C")
+
+
+@pytest.mark.parametrize("item", ["nav.administrator", "nav.machines"])
+def test_the_lab_is_not_called_healthy_once_the_node_has_stopped(open_app, item: str) -> None:
+    ines = open_app("A").sign_in("ines")
+    ines.press(item)
+    ines.wait_for_text("Everything is on this computer.")
+    ines.run(ines.school.kill(ines.school.node("A")))
+    ines.wait_until(lambda: ines.page.lab.health.headline == "This computer is not syncing.")
 
 
 def test_a_second_computer_brings_one_line_about_backups_and_no_banner(open_app, tmp_path: Path) -> None:

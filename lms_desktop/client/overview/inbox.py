@@ -144,6 +144,19 @@ class InboxKind(StrEnum):
     ALARM = "alarm"
     RECOVERY_KIT = "recovery_kit"
 
+    @property
+    def is_critical(self) -> bool:
+        """Whether it is about work that may be lost, or a grade that may not be what its author meant."""
+        return self in (
+            InboxKind.REJECTED,
+            InboxKind.REJECTED_WORK,
+            InboxKind.CONFLICT,
+            InboxKind.GRADE_CONFLICT,
+            InboxKind.HELD,
+            InboxKind.CLAIM,
+            InboxKind.ALARM,
+        )
+
 
 @dataclass(frozen=True, slots=True)
 class InboxItem:

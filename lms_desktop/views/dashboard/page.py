@@ -17,7 +17,7 @@ from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.courses.announcements import AnnouncementCard
-from lms_desktop.views.dashboard.rows import dashboard_row, join_details, quiet_card, short_cards
+from lms_desktop.views.dashboard.rows import dashboard_row, join_details, list_cards, quiet_card, short_cards
 from lms_desktop.views.dashboard.tiles import GAP, CourseSummary, CourseTiles
 from lms_desktop.views.screen.page import InboxEntry, Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
@@ -42,6 +42,7 @@ ICON_SIZE = 30
 
 WORK_STRETCH = 4
 NEWS_STRETCH = 3
+MAX_CRITICAL_ROWS = 30  # a class's worth, before "Show more"
 
 
 class Place(Enum):
@@ -73,15 +74,15 @@ class DashboardPage(Page):
         self._inbox: Sequence[InboxEntry] = ()
         self._header_actions = vbox()
         self._tiles = CourseTiles(lambda route: self.context.navigate(route))
+        self._critical_cards = vbox()
         self._announcement_cards = vbox(gap=GAP)
         self._work_cards = vbox(gap=GAP)
         self._news_cards = vbox(gap=GAP)
         self._work_column = vbox(self._work_cards, None, gap=GAP)
         self._news_column = vbox(self._announcement_cards, self._news_cards, None, gap=GAP)
         self._columns = hbox(_as_column(self._work_column), _as_column(self._news_column), gap=GAP)
-        self._scroll = ScrollPage(
-            self._build_header(), self._tiles, self._columns, None, gap=GAP, width=MAX_PAGE_WIDTH
-        )
+        top = vbox(self._build_header(), self._critical_cards, gap=GAP)
+        self._scroll = ScrollPage(top, self._tiles, self._columns, None, gap=GAP, width=MAX_PAGE_WIDTH)
         self._notices = ContentWithNotices(self._scroll)
         self.set_content(self._notices)
 
@@ -165,17 +166,19 @@ class DashboardPage(Page):
     ) -> None:
         """Replace the cards and notices, preserving how far each list was expanded.
 
-        Notifications are added above `news`.
+        Notifications are added above `news`. Critical ones get a card above everything else, where neither
+        announcements nor newer notifications can push them out of view.
         """
         notifications = list(enumerate(entry for entry in self._inbox if entry.is_notification))
-        news = [
-            *short_cards("notifications", _("Notifications"), notifications, self._build_notification_row),
-            *news,
-        ]
+        build_row = self._build_notification_row
+        critical = [(number, entry) for number, entry in notifications if entry.item.kind.is_critical]
+        others = [(number, entry) for number, entry in notifications if not entry.item.kind.is_critical]
+        first = list_cards("critical", _("Important"), critical, build_row, rows=MAX_CRITICAL_ROWS)
+        news = [*short_cards("notifications", _("Notifications"), others, build_row), *news]
         if not (news or self._announcements):
             news = [quiet_card("inbox", "muted", _("Nothing new"))]
         shown = {rows.objectName(): rows.visible_count for rows in self.findChildren(LazyList)}
-        for box, cards in ((self._work_cards, work), (self._news_cards, news)):
+        for box, cards in ((self._critical_cards, first), (self._work_cards, work), (self._news_cards, news)):
             clear_layout(box)
             for card in cards:
                 if isinstance(card, ListCard):

@@ -226,7 +226,7 @@ class BackupPage(Page):
             self._unreachable,
             self._warning,
             self._kit_warning,
-            self._incomplete,
+            critical(self._incomplete),
             self._verify_result,
             self._unsaved,
         )

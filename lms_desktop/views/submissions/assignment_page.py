@@ -109,6 +109,7 @@ class AssignmentPage(Page):
         self._details: AssignmentDetails | None = None
         self._seen = SeenMarker(self)
         self._title = label("", "display", wrap=True)
+        self._title.setMinimumWidth(1)  # or one long word pushes the buttons out of the window
         self._subtitle = label("", "muted", wrap=True)
         self._status_pill = pill()
         self._claims_banner = Banner("", "accent")
@@ -158,7 +159,7 @@ class AssignmentPage(Page):
             critical(self._conflict_banner),
             self._rewrap_banner,
             critical(self._claims_banner),
-            self._exemption_banner,
+            critical(self._exemption_banner),
             self._extension_banner,
             self._late_policy_banner,
         )
