@@ -204,6 +204,8 @@ def test_the_lab_is_not_called_healthy_once_the_node_has_stopped(open_app, item:
     ines.wait_for_text("Everything is on this computer.")
     ines.run(ines.school.kill(ines.school.node("A")))
     ines.wait_until(lambda: ines.page.lab.health.headline == "This computer is not syncing.")
+    ines.run(ines.school.restart(ines.school.node("A")))
+    ines.wait_for_text("Everything is on this computer.")
 
 
 def test_a_second_computer_brings_one_line_about_backups_and_no_banner(open_app, tmp_path: Path) -> None:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Sequence
 from functools import partial
 
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QPushButton, QWidget
 
-from lms_desktop.client.errors import ClientError, NodeUnreachableError
+from lms_desktop.client.errors import ClientError
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.machines.machines import load_lab, load_space_warning
 from lms_desktop.client.overview import dashboard as api
@@ -91,16 +92,13 @@ class AdministratorDashboard(TeachingDashboard):
         self.attention.schedule()
 
     def _refresh_lab(self) -> None:
+        self.lab.check_connection(self.session.link)
         if self.isVisible() and not self.tasks.is_running("lab"):
             self.tasks.start(self._load_lab(), key="lab")
 
     async def _load_lab(self) -> None:
-        try:
+        with contextlib.suppress(ClientError):  # The window reports a lost connection.
             self.lab.show_lab(await load_lab(self.session))
-        except NodeUnreachableError:
-            self.lab.show_unreachable()
-        except ClientError:
-            pass  # The next poll tries again.
 
     async def _check_space(self) -> None:
         """Load any warning about storage space, and redraw the page if it has changed.

@@ -14,6 +14,7 @@ from PySide6.QtCore import QEvent, QPoint, QPointF, QRect, QRectF, QSize, Qt
 from PySide6.QtGui import QColor, QFont, QHelpEvent, QPainter, QPainterPath, QPaintEvent, QPen
 from PySide6.QtWidgets import QLabel, QSizePolicy, QToolTip, QWidget
 
+from lms_desktop.client.connection.link import Link
 from lms_desktop.client.machines.lab_health import Lab, LabComputer, LabHealth, LabState, assess_lab
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.widgets.common import (
@@ -91,9 +92,9 @@ class LabView(QWidget):
         self.picture.show_computers(lab.computers, health.state)
         set_visible(self.picture, len(lab.computers) > 1)
 
-    def show_unreachable(self) -> None:
-        """Withdraw the last verdict, because this computer's node has stopped answering."""
-        if self._lab is not None:
+    def check_connection(self, link: Link) -> None:
+        """Withdraw the last verdict if this computer's node has gone. A request would wait for its return."""
+        if self._lab is not None and not link.connected:
             self.show_lab(replace(self._lab, is_cut_off=True))
 
 

@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QSizePolicy, QTabWidget, QWidget
 
-from lms_desktop.client.errors import NodeUnreachableError
 from lms_desktop.client.formatting import format_size, format_time_ago, now_ms
 from lms_desktop.client.machines import machines as api
 from lms_desktop.client.machines.updates import UpdateProgress, format_names, upgrade_rules_version
@@ -138,6 +137,7 @@ class MachinesPage(Page):
         self.set_content(ContentWithNotices(content, *self._build_notices()))
         self._timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
         self._timer.timeout.connect(self.refresh_if_idle)
+        self._timer.timeout.connect(lambda: self.lab.check_connection(self.session.link))
         self._timer.start()
 
     def _build_tabs(self) -> QTabWidget:
@@ -334,11 +334,7 @@ class MachinesPage(Page):
         )
 
     async def load(self) -> None:
-        try:
-            overview = await api.load_overview(self.session)
-        except NodeUnreachableError:
-            self.lab.show_unreachable()
-            raise
+        overview = await api.load_overview(self.session)
         if self._overview is None or overview.online_storage != self._overview.online_storage:
             self._is_space_stale = True
         if self._is_space_stale and not self.tasks.is_running("space"):
