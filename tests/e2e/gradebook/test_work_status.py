@@ -249,9 +249,12 @@ class Scenario:
             }.items():
                 await tab.open(route)
                 page = "grade" if screen == "grades" else "assignment"
+                # The news beside To do can link to any work, for example to announce an exemption.
+                to_do = (each for each in tab.root.walk() if each.attrs.get("data-testid") == "due")
+                listing = next(to_do) if screen == "to do" else tab.root
                 for work in self.cases:
                     links = [
-                        row for row in tab.root.walk() if row.attrs.get("href", "").endswith(f"{page}/{work}")
+                        row for row in listing.walk() if row.attrs.get("href", "").endswith(f"{page}/{work}")
                     ]
                     texts[screen, work] = " ".join(row.text for row in links)
         for work, case in self.cases.items():
