@@ -21,6 +21,7 @@ from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.fields import RecoveryKeyEdit
 
 _PROBLEM_LINES = 6  # leaves room for the advice on a small screen
+_PROBLEM_LINES_WITH_NOTICE = 2
 
 
 class BackupTrialDialog(Dialog):
@@ -39,7 +40,6 @@ class BackupTrialDialog(Dialog):
         self._problems = named(PlainTextEdit(), "backup_trial.problems", _("Problems"))
         self._problems.setReadOnly(True)
         self._problems.setTabChangesFocus(True)
-        self._problems.setMaximumHeight(_PROBLEM_LINES * self._problems.fontMetrics().lineSpacing())
         self._problems.hide()
         text = _(
             "The backup is restored into a temporary folder, which is then deleted. The school and the "
@@ -84,6 +84,8 @@ class BackupTrialDialog(Dialog):
             advice = _(PROBLEMS_ADVICE)
             self._result.set_message(f"{outcome.summary} {advice}", "warning")
             self._problems.setPlainText("\n".join(outcome.problems))
+            lines = _PROBLEM_LINES_WITH_NOTICE if divergent else _PROBLEM_LINES
+            self._problems.setMaximumHeight(lines * self._problems.fontMetrics().lineSpacing())
             self._problems.show()
         else:
             self._result.set_message(outcome.summary + " " + _("All files were found."), "success")

@@ -250,8 +250,8 @@ class Scenario:
                 await tab.open(route)
                 page = "grade" if screen == "grades" else "assignment"
                 # The news beside To do can link to any work, for example to announce an exemption.
-                to_do = (each for each in tab.root.walk() if each.attrs.get("data-testid") == "due")
-                listing = next(to_do) if screen == "to do" else tab.root
+                lists = (each for each in tab.root.walk() if each.attrs.get("data-testid") == "due")
+                listing = next(lists) if screen == "to do" else tab.root
                 for work in self.cases:
                     links = [
                         row for row in listing.walk() if row.attrs.get("href", "").endswith(f"{page}/{work}")

@@ -131,9 +131,11 @@ async def test_last_edit_of_gradebook_cells_wins(
     cells = [[editing.mark_text(cell.latest) for cell in line.cells[:4]] for line in book.lines]
     assert cells == [["2", "2", "3", "2"], ["16", "", "", ""]]
     assert [cell.has_conflict for cell in book.lines[0].cells[1:4]] == [False, False, True]
-    assert [len(await conflict_notices(grader)) for grader in (instructor, classroom.admin)] == [1, 1]
+    for grader in (instructor, classroom.admin):
+        assert sorted(item.kind for item in await conflict_notices(grader)) == ["conflict", "grade_conflict"]
     await editing.release_manual_grades(instructor, course=classroom.course, item=shared)
-    assert await conflict_notices(instructor) == []
+    (notice,) = await conflict_notices(instructor)
+    assert notice.kind == "conflict", "her own mark from the laptop is still offered"
 
 
 @async_test
