@@ -21,6 +21,11 @@ def test_unsupported_text_gives_way_to_the_best_sentence() -> None:
     assert draft == ReplyDraft("It is less dense.", (NOTES,))
 
 
+def test_unchecked_feedback_gives_way_to_the_best_sentence() -> None:
+    draft = draft_from_exchange(replace(GENERATED, text="Not quite. Try again.", is_in_dialogue=True))
+    assert draft == ReplyDraft("It is less dense.", (NOTES,))
+
+
 def test_a_class_answer_is_repeated_in_full_but_not_cited() -> None:
     answer = replace(NOTES, document=10, kind=DocumentKind.CLASS_ANSWER)
     draft = draft_from_exchange(replace(GENERATED, engine="extractive", sources=(answer, NOTES)))

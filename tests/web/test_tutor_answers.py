@@ -108,6 +108,15 @@ def test_no_feedback_accompanies_the_safety_message() -> None:
     )
 
 
+def test_only_text_that_was_checked_accompanies_the_safety_message() -> None:
+    def is_shown(**changes: Any) -> bool:
+        return "It is hot." in render(text="It is hot.", help_text="Talk to an adult.", **changes).text
+
+    assert is_shown(exchange=exchange())
+    assert not is_shown(exchange=exchange(is_in_dialogue=True, reason_code="on_topic"))
+    assert not is_shown(phase=ExchangePhase.ANSWERING), "it may turn out to be part of a dialogue"
+
+
 def test_no_unconfirmed_text_accompanies_the_safety_message() -> None:
     answer = render(text="It is hot.", unsupported=((0, 10),), help_text="Talk to an adult.")
     assert "It is hot." not in answer.text

@@ -63,7 +63,8 @@ def draft_from_exchange(exchange: Exchange) -> ReplyDraft | None:
         return None
     best = sources[0]
     generated = state_from_exchange(exchange).generated_text
-    if generated and not exchange.unsupported and best == exchange.sources[0]:
+    is_confirmed = not (exchange.unsupported or exchange.is_in_dialogue)
+    if generated and is_confirmed and best == exchange.sources[0]:
         text = generated
     elif best.emphasis and best.kind is not DocumentKind.CLASS_ANSWER:
         text = best.quote[slice(*best.emphasis)]

@@ -227,9 +227,9 @@ class ExchangeState:
         """The language model's text to display. It is empty if the quoted passages are the whole answer.
 
         A student who is shown the safety message may be at risk, and is not shown an unconfirmed answer, nor
-        feedback, which nothing has checked.
+        text from a dialogue, which nothing has checked. Only the finished exchange tells which it is.
         """
-        is_confirmed = self.is_supported and self.reason_code != RelevanceReason.REPLY
+        is_confirmed = self.is_supported and self.exchange is not None and not self.exchange.is_in_dialogue
         if self.engine == EXTRACTIVE_ENGINE or (self.help_text and not is_confirmed):
             return ""
         return self.text

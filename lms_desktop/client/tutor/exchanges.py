@@ -170,6 +170,8 @@ class Exchange(ExchangeHeader):
         is_deferred: The answer has only quotes, and its author can ask for the generated explanation.
         is_explanation: The author asked this question again with **Explain**.
         turns: The raw `SignedTurn`s to send with the next message. Empty unless a dialogue is open.
+        is_in_dialogue: A dialogue was open when it was asked. Generated text may then have skipped the
+            grounding check, even on a new topic, so an empty `unsupported` confirms nothing.
     """
 
     question: str = ""
@@ -191,6 +193,7 @@ class Exchange(ExchangeHeader):
     is_deferred: bool = False
     is_explanation: bool = False
     turns: tuple[bytes, ...] = ()
+    is_in_dialogue: bool = False
 
     @property
     def is_records_lookup(self) -> bool:
@@ -360,6 +363,7 @@ class ExchangeVerifier:
             is_deferred=answer.is_deferred,
             is_explanation=question.will_wait,
             turns=_turns_after(question, answer),
+            is_in_dialogue=bool(question.turns),
             study=question.study,
         )
 
@@ -375,6 +379,7 @@ class ExchangeVerifier:
             reason=reason,
             text=partial,
             turns=question.turns,
+            is_in_dialogue=bool(question.turns),
             study=question.study,
         )
 
