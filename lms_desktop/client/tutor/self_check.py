@@ -22,9 +22,10 @@ from lms_desktop.client.tutor.practice import (
 )
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.school.courses.assignments import list_assignments
+from lms_desktop.school.schema import ERASED_HASH
 from lms_desktop.school.tutor.tutor import DocumentKind
 from lms_desktop.text.folding import fold_text
-from lms_desktop.text.words import content_words, detect_language
+from lms_desktop.text.words import content_words, detect_language, split_words
 
 _CHECKED_REASONS: Final = (RelevanceReason.ON_TOPIC, RelevanceReason.FOLLOW_UP, RelevanceReason.REPHRASE)
 _STEM_LENGTH: Final = 5
@@ -122,7 +123,8 @@ class SelfCheck(PracticeRound):
         related = [each for each in quiz_questions if self._subject.is_related(_searchable_text(each))]
         candidates = await self._without_graded(related)
         if not candidates:
-            candidates = self._rank(await self._load_review_questions(self._subject.text), asked)
+            review_questions = await self._load_review_questions(self._subject.text)
+            candidates = await self._without_graded(self._rank(review_questions, asked))
         self.queue.extend(candidates[:1])
 
     async def update(self) -> bool:
@@ -145,14 +147,14 @@ class SelfCheck(PracticeRound):
         return sorted(new, key=lambda question: self._subject.match(_searchable_text(question)), reverse=True)
 
     async def _without_graded(self, questions: list[PracticeQuestion]) -> list[PracticeQuestion]:
-        """Leave out the quiz questions that a graded quiz also asks, or all of them if that is unknown."""
-        if not any(isinstance(question, QuizQuestion) for question in questions):
+        """Leave out the questions that a graded quiz also asks, or all of them if that is unknown."""
+        if not questions:
             return questions
         try:
             graded = await _list_graded_texts(self._session, self._course)
         except ClientError:
             return []
-        return [question for question in questions if question_text(question) not in graded]
+        return [question for question in questions if not _is_graded(question, graded)]
 
 
 def question_text(question: PracticeQuestion) -> str:
@@ -160,6 +162,19 @@ def question_text(question: PracticeQuestion) -> str:
     if isinstance(question, SelfMarkedQuestion):
         return question.question.quote
     return question.item.prompt().text
+
+
+def _is_graded(question: PracticeQuestion, graded: Collection[str]) -> bool:
+    """Return whether a question has one of the `graded` texts. A book adds its number and any options."""
+    if isinstance(question, QuizQuestion):
+        return question_text(question) in graded
+    quote = _spaced_words(question.question.quote)
+    wordings = (_spaced_words(item_plain_text(text)) for text in graded)
+    return any(wording.strip() and wording in quote for wording in wordings)
+
+
+def _spaced_words(text: str) -> str:
+    return f" {' '.join(split_words(fold_text(text)))} "
 
 
 async def _list_graded_texts(session: Session, course: int) -> set[str]:
@@ -173,6 +188,8 @@ async def _list_graded_texts(session: Session, course: int) -> set[str]:
         if row.quiz is None or row.quiz.practice:
             continue
         quiz = await load_quiz(session, row.assignment)
+        if quiz.manifest == ERASED_HASH:
+            continue
         try:
             question_set = await load_student_questions(session, quiz)
         except CannotDecryptError:

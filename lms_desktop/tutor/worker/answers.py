@@ -151,6 +151,8 @@ def answer_study_request(request: AuthorisedQuestion, course: IndexedCourse) -> 
 
     def search(text: str) -> tuple[QuotedPassage, ...]:
         question = replace(request, text=text, history=(), assignment=0, attached_text="", confirmed=False)
+        # Study help is about the materials, and the language model must not reword an instructor's answer.
+        question = replace(question, solutions=(*request.solutions, *course.index.class_answers))
         _, searchable = prepare_early_answer(question, course)
         routed = searchable.route(question, *classify_questions([(searchable.classifier, question)]))
         if routed.classification.decision.verdict is AnswerStatus.DECLINED:

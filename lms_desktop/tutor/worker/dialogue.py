@@ -26,6 +26,7 @@ from lms_desktop.tutor.llm.grounding import GroundingChecker, SolutionGuard
 from lms_desktop.tutor.llm.prompts import AnswerPlan
 from lms_desktop.tutor.relevance.classifier import classify_questions
 from lms_desktop.tutor.relevance.intent import Intent
+from lms_desktop.tutor.retrieval.text_analysis import contains_text
 from lms_desktop.tutor.routing import TASK_REASONS
 from lms_desktop.tutor.worker.answers import answer_study_request, build_grounding, build_guard
 from lms_desktop.tutor.worker.indexer import IndexedCourse
@@ -118,18 +119,22 @@ def _allows_dialogue(request: AuthorisedQuestion) -> bool:
 
 
 def _usable_turns(request: AuthorisedQuestion, course: IndexedCourse) -> tuple[DialogueTurn, ...]:
-    """Return the turns since the last one that quotes something which has been withdrawn or hidden."""
+    """Return the turns since the last one that quotes something withdrawn, hidden or edited."""
     if not request.dialogue:
         return ()
     hidden = {*request.closed, *request.solutions}
-    pages = {
-        (passage.document, passage.file, passage.page)
-        for passage in course.index.passages
-        if passage.document not in hidden
-    }
+
+    def is_current(quoted: QuotedPassage) -> bool:
+        page = (quoted.document, quoted.file, quoted.page)
+        return quoted.document not in hidden and any(
+            (passage.document, passage.file, passage.page) == page
+            and contains_text(passage.text, quoted.quote)
+            for passage in course.index.passages
+        )
+
     turns: list[DialogueTurn] = []
     for turn in request.dialogue:
-        if any((passage.document, passage.file, passage.page) not in pages for passage in turn.passages):
+        if not all(map(is_current, turn.passages)):
             turns.clear()
         elif turns or turn.passages:
             turns.append(turn)

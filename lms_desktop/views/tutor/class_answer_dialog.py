@@ -68,13 +68,17 @@ class ClassAnswerDialog(Dialog):
         FormAutosave(self, context, f"{first.conversation.hex()}/{first.asked_ms}")
 
     async def _load_choices(self, assignments: Counter[int | None]) -> None:
-        """List the pages on which students asked, the commonest first, and always the whole course."""
+        """List the pages on which students asked, the commonest first, and always the whole course.
+
+        Archived assignments are left out, because the tutor quotes no answers about them.
+        """
         for assignment in dict.fromkeys([*dict(assignments.most_common()), None]):
             if assignment is None:
                 self.about.addItem(_("Whole course"), None)
             else:
                 row = await get_assignment(self._session, assignment)
-                self.about.addItem(row.content.title, assignment)
+                if not row.archived:
+                    self.about.addItem(row.content.title, assignment)
         self.submit_button.setEnabled(True)
 
     async def _publish(self) -> None:
