@@ -22,7 +22,7 @@ from lms_desktop.school.machines.machines import storage_node_ids
 
 
 @dataclass(frozen=True, slots=True)
-class Divergence:
+class BackupDivergence:
     """The divergent backups in a folder, and a localised warning if there are any."""
 
     backups: tuple[BackupHead, ...] = ()
@@ -37,19 +37,19 @@ class Divergence:
         )
 
 
-def compare_folder(data_dir: Path, folder: Path) -> Divergence:
+def compare_folder(data_dir: Path, folder: Path) -> BackupDivergence:
     """Like `compare_backups`, for every readable backup in a folder. Raises `BackupError`."""
     return compare_backups(data_dir, filter(None, (listing.header for listing in list_backups(folder))))
 
 
-def compare_backups(data_dir: Path, headers: Iterable[BackupHeader]) -> Divergence:
+def compare_backups(data_dir: Path, headers: Iterable[BackupHeader]) -> BackupDivergence:
     """Compare backups with the school in a data folder. None diverges if there is no readable school."""
     with suppress(OSError, sqlite3.Error), closing(connect_reader(data_dir / LEDGER_FILE)) as db:
         for school in get_school(db):
             heads = tuple(head_of(header) for header in headers if header.cluster_id == school.cluster_id)
             backups = _find_divergent(data_dir, db, heads) if heads else ()
-            return Divergence(backups, format_divergent_backups(backups, school.zone))
-    return Divergence()
+            return BackupDivergence(backups, format_divergent_backups(backups, school.zone))
+    return BackupDivergence()
 
 
 def _find_divergent(
