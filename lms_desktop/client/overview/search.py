@@ -264,7 +264,7 @@ async def _thread_entries(
         messages = [text for text in texts[row.question] if text]
         if messages:
             title = " ".join(replace_tex(messages[0]).split())[:EXCERPT_CHARS]
-            text = " ".join([*messages, row.name, row.sender_name, row.assignment_title])
+            text = " · ".join(filter(None, [*messages, row.name, row.sender_name, row.assignment_title]))
             location = (SearchKind.QUESTION, row.question, row.course, row.course_title)
             entries.append(SearchEntry(*location, title, text, is_staff))
     return entries

@@ -31,6 +31,7 @@ from lms_desktop.views.widgets.screen_reader import announce
 
 VISIBLE_ROWS = 9
 MAX_HELP_RESULTS = 8
+MAX_MESSAGE_TITLE_CHARS = 28  # A longer title would push the word that was found out of its row.
 KIND_LABELS = {
     api.SearchKind.COURSE: (N_("Course"), "book"),
     api.SearchKind.ASSIGNMENT: (N_("Assignment"), "assignment"),
@@ -178,7 +179,11 @@ def to_palette_item(match: api.SearchResult, role: Role) -> PaletteItem:
     kind, icon_name = KIND_LABELS[entry.kind]
     course = entry.course_title if entry.kind != api.SearchKind.COURSE else ""
     parts = [part for part in (match.excerpt, course, _(kind)) if part]
-    return PaletteItem(route_for_entry(entry, role), entry.title, "  ·  ".join(parts), icon_name)
+    title = entry.title
+    is_message = entry.kind in (api.SearchKind.QUESTION, api.SearchKind.ANSWER)
+    if is_message and match.excerpt and len(title) > MAX_MESSAGE_TITLE_CHARS:
+        title = title[:MAX_MESSAGE_TITLE_CHARS].rstrip() + "…"
+    return PaletteItem(route_for_entry(entry, role), title, "  ·  ".join(parts), icon_name)
 
 
 def route_for_entry(entry: api.SearchEntry, role: Role) -> Route:
