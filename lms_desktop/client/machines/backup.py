@@ -74,9 +74,9 @@ def format_divergent_backups(backups: Sequence[BackupHead], zone: str) -> str:
     when = format_datetime(max(backup.timestamp_ms for backup in backups), zone, now_ms())
     return ngettext(
         "The backup drive has {n} backup with records that the school lacks, up to {when}. It is kept until "
-        "an administrator repairs the school or discards it.",
+        "an administrator discards it or repairs the school.",
         "The backup drive has {n} backups with records that the school lacks, up to {when}. They are kept "
-        "until an administrator repairs the school or discards them.",
+        "until an administrator discards them or repairs the school.",
         len(backups),
     ).format(n=len(backups), when=when)
 
