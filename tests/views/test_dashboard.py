@@ -10,7 +10,8 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 
 from lms_desktop.assessment.quiz import QuizSettings
-from lms_desktop.client.courses import course
+from lms_desktop.client.courses import announcements, course
+from lms_desktop.client.courses.extensions import grant_extension
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.student.own_grades import load_own_grades, status_badge
 from lms_desktop.client.machines.machines import create_provisioning_file
@@ -20,17 +21,19 @@ from lms_desktop.client.overview.inbox import InboxItem, InboxKind
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
 from lms_desktop.demo.nodes import create_demo_nodes
+from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.dashboard.rows import Meter
-from lms_desktop.views.screen.page import InboxEntry
+from lms_desktop.views.screen.page import InboxEntry, Route
 from lms_desktop.views.shell.inbox import build_entries
 from lms_desktop.views.widgets.common import Banner
 from lms_desktop.views.widgets.icons import IconTile
 from lms_desktop.views.widgets.lists import ListCard
 from lms_desktop.views.widgets.reading_order import tab_order
 from lms_desktop.views.widgets.theme import course_role
+from tests.support.polling import eventually
 from tests.support.quizzes.exams import open_exam
 from tests.support.quizzes.quiz_items import sample_quiz
 from tests.views.accessibility import find_accessibility_problems
@@ -70,6 +73,55 @@ def test_overdue_work_comes_first_and_each_row_has_its_course(open_app) -> None:
         row = actor.find(f"dashboard.{name}")
         assert home.content.title in actor.visible_text(row)
         assert row.findChild(IconTile)._role == course_role(home.course, home.content.colour)
+
+
+def test_a_moved_due_date_and_an_extension_are_notifications_until_opened(open_app) -> None:
+    mia = open_app("A").sign_in("mia")
+    student = mia.window.session
+    staff = mia.run(open_session(mia.school, "omar"))
+    course_id = mia.run(course.list_courses(student))[0].course
+    content = Assignment("Essay", "", None, now_ms() + 9 * DAY, staff.zone, 1000)
+    essay_id = mia.run(course.add_assignment(staff, course=course_id, content=content)).record_id
+
+    def read(row_name: str) -> None:
+        mia.press(row_name)
+        mia.wait_until(lambda: not any("“Essay”" in item.title for item in mia.window.shell.inbox))
+        mia.window.shell.navigate(Route("student"))
+        mia.settle()
+        assert "“Essay”" not in mia.visible_text(mia.page)
+
+    mia.wait_until(lambda: any("“Essay”" in item.title for item in mia.window.shell.inbox))
+    read(f"dashboard.due.{essay_id}")
+    earlier = replace(content, due=now_ms() + 2 * DAY)
+    mia.run(course.edit_assignment(staff, assignment=essay_id, replaces=essay_id, content=earlier))
+    mia.wait_for_text("Due date changed: “Essay”")
+    assert "New" not in mia.visible_text(mia.find(f"dashboard.due.{essay_id}"))
+    read("dashboard.notification.0")
+
+    student_ids = [student.person.number]
+    mia.run(grant_extension(staff, assignment=essay_id, students=student_ids, due_ms=content.due, reason=""))
+    mia.wait_for_text("Extension: “Essay”")
+    read("dashboard.notification.0")
+
+
+def test_an_old_announcement_stays_on_the_page_after_it_counts_as_read(open_app, monkeypatch) -> None:
+    monkeypatch.setattr(announcements, "RECENT_WINDOW_MS", -DAY)
+    mia = open_app("A").sign_in("mia")
+    student = mia.window.session
+    staff = mia.run(open_session(mia.school, "omar"))
+    course_id = mia.run(course.list_courses(student))[0].course
+    mia.run(announcements.publish(staff, course=course_id, content=Announcement("Trip", "Bring boots.")))
+    mia.wait_for_text("Trip")
+    for row in mia.run(announcements.list_own_announcements(student)):
+        mia.run(announcements.mark_seen(student, row))
+
+    async def is_read() -> bool:
+        return not await announcements.list_recent_announcements(student)
+
+    mia.run(eventually(is_read))
+    mia.page.refresh()
+    mia.settle()
+    assert "Trip" in mia.visible_text(mia.page)
 
 
 def test_practice_quiz_is_offered_but_never_owed(open_app) -> None:

@@ -1,6 +1,7 @@
 """Course and school-wide announcements and their read status. Announcements are not encrypted."""
 
 import asyncio
+from collections.abc import Collection
 from functools import partial
 
 from lms_desktop.client.courses.versions import send_edit
@@ -34,14 +35,22 @@ async def list_own_announcements(session: Session) -> list[AnnouncementRow]:
     return await session.query(list_announcements_for_person, session.person.number)
 
 
-async def list_recent_announcements(session: Session) -> list[AnnouncementRow]:
-    """Return up to ten announcements by other people that are unread or less than a week old."""
+async def list_recent_announcements(
+    session: Session, shown_ids: Collection[int] = ()
+) -> list[AnnouncementRow]:
+    """Return up to ten announcements by other people that are unread or less than a week old.
+
+    Args:
+        shown_ids: Those that are on the screen. They stay whatever their age, because an announcement counts
+            as read before its reader has finished it.
+    """
     now, rows = await asyncio.gather(session.now_ms(), list_own_announcements(session))
     since = now - RECENT_WINDOW_MS
     by_others = [row for row in rows if row.author != session.person.number]
-    recent = [row for row in by_others if row.new or row.timestamp > since]
+    recent = [row for row in by_others if row.new or row.timestamp > since or row.announcement in shown_ids]
     # An old announcement that was corrected must not be crowded out by newer ones that have been read.
-    kept = sorted(recent, key=lambda row: not row.new)[:MAX_RECENT_ANNOUNCEMENTS]
+    by_priority = sorted(recent, key=lambda row: (not row.new, row.announcement not in shown_ids))
+    kept = by_priority[:MAX_RECENT_ANNOUNCEMENTS]
     return [row for row in recent if row in kept]
 
 

@@ -1,6 +1,6 @@
 """Load the dashboard data for students, instructors and administrators."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from msgspec.structs import replace
@@ -140,13 +140,15 @@ class AdministratorOverview:
         return len(self.lab.computers) == 1 or self.is_only_staff
 
 
-async def load_student_overview(session: Session) -> StudentOverview:
+async def load_student_overview(
+    session: Session, shown_announcement_ids: Collection[int] = ()
+) -> StudentOverview:
     """Load the student's due assignments, feedback, new materials, replies and progress."""
     user_id = session.person.number
     now = await session.now_ms()
     materials = await session.query(list_unread_materials, user_id)
     replies = await session.query(list_unread_replies, user_id)
-    announcements = await list_recent_announcements(session)
+    announcements = await list_recent_announcements(session, shown_announcement_ids)
     rewraps = await list_pending_rewraps(session, CURRENT_COURSES)
     overrides = await load_overrides(
         session, CURRENT_COURSES
@@ -168,12 +170,14 @@ async def load_student_overview(session: Session) -> StudentOverview:
     )
 
 
-async def load_instructor_overview(session: Session) -> InstructorOverview:
+async def load_instructor_overview(
+    session: Session, shown_announcement_ids: Collection[int] = ()
+) -> InstructorOverview:
     """Load the instructor's grading queue, unanswered questions and missing submissions."""
     user_id = session.person.number
     now = await session.now_ms()
     courses = await session.query(list_courses, user_id, scope=CURRENT_COURSES)
-    announcements = await list_recent_announcements(session)
+    announcements = await list_recent_announcements(session, shown_announcement_ids)
     unanswered_count = (await load_counts(session)).unanswered
     accommodations = await load_accommodations(
         session, CURRENT_COURSES

@@ -124,6 +124,7 @@ class InboxKind(StrEnum):
     MATERIAL = "material"
     ASSIGNMENT = "assignment"
     DISCUSSION = "discussion"
+    CHANGED_WORK = "changed_work"
     REJECTED = "rejected"
     REJECTED_WORK = "rejected_work"
     UNSYNCED = "unsynced"
@@ -395,7 +396,7 @@ def _work_kind(row: SubmissionStatusRow) -> InboxKind:
 
 def _unread_assignment_item(unread: UnreadAssignment) -> InboxItem:
     row = unread.status
-    kind = _work_kind(row)
+    kind = _work_kind(row) if unread.is_new else InboxKind.CHANGED_WORK
     # The key has no time, so that a series of edits gives one desktop notification.
     key = (kind, row.assignment, unread.heading)
     return InboxItem(
@@ -412,14 +413,15 @@ async def _returned_work_items(
     items = []
     for row in outstanding:
         if row.needs_resubmission:
+            kind = _work_kind(row)
             title = _("Resubmission requested: “{title}”")
             timestamp = row.released_at or 0
         elif row.assignment in withdrawn:
+            kind = InboxKind.CHANGED_WORK
             title = _("Your partner unsubmitted “{title}”")
             timestamp = withdrawn[row.assignment]
         else:
             continue
-        kind = _work_kind(row)
         title = title.format(title=row.title)
         key = (kind, row.assignment, withdrawn.get(row.assignment, row.submission))
         items.append(InboxItem(kind, key, title, row.course_title, timestamp, row.assignment, row.course))

@@ -216,6 +216,11 @@ class DashboardPage(Page):
         """Open the page with the given route fields."""
         self.context.navigate(Route(name, key, title, item))
 
+    @property
+    def shown_announcement_ids(self) -> set[int]:
+        """The announcements on the page, which a reload must not take away from their reader."""
+        return {item.announcement for item in self._announcements}
+
     def show_announcements(self, items: Sequence[AnnouncementRow]) -> None:
         """Show announcements above the other news, and mark each as seen once it has been viewed.
 

@@ -50,7 +50,7 @@ class StudentDashboard(DashboardPage):
     _reviews: tuple[DueReview, ...] = ()
 
     async def load(self) -> None:
-        overview = await api.load_student_overview(self.session)
+        overview = await api.load_student_overview(self.session, self.shown_announcement_ids)
         self.show_loaded(partial(self.show_overview, overview))
         self.refresh_after(time for item in overview.due for time in item.availability.transitions)
         if not self.is_loaded:  # A power cut may have interrupted a round of practice.

@@ -295,7 +295,7 @@ class InstructorDashboard(TeachingDashboard):
 
     async def load(self) -> None:
         pending = await self.load_approvals()
-        overview = await api.load_instructor_overview(self.session)
+        overview = await api.load_instructor_overview(self.session, self.shown_announcement_ids)
         self.show_loaded(partial(self.show_overview, overview, pending))
         self.refresh_after(item.due for item in overview.to_grade)
         self.attention.schedule()

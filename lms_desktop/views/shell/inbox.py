@@ -40,6 +40,7 @@ KIND_LABELS = {
     InboxKind.ANNOUNCEMENT: (N_("Announcement"), "accent"),
     InboxKind.ASSIGNMENT: (N_("Assignment"), "accent"),
     InboxKind.DISCUSSION: (N_("Discussion"), "accent"),
+    InboxKind.CHANGED_WORK: (N_("Updated"), "accent"),
     InboxKind.MATERIAL: (N_("Material"), ""),
     InboxKind.REJECTED: (N_("Rejected"), "danger"),
     InboxKind.REJECTED_WORK: (N_("Rejected"), "danger"),
@@ -107,6 +108,7 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
     return {
         InboxKind.ASSIGNMENT: assignment,
         InboxKind.DISCUSSION: assignment,
+        InboxKind.CHANGED_WORK: assignment,
         InboxKind.FEEDBACK: assignment,
         InboxKind.REPORT_CARD: Route("report_card", item.number, _("Report card")),
         InboxKind.CORRECTED_CARD: Route("report_cards", item.course, item.subtitle, item.number),

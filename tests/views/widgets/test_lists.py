@@ -121,7 +121,7 @@ def test_rows_keep_their_height_in_short_window(context, qtbot) -> None:
 def test_dashboard_is_not_rebuilt_for_unchanged_data(context, qtbot, run, monkeypatch) -> None:
     overview = make_overview(due(1))
 
-    async def load_overview(_session: object) -> StudentOverview:
+    async def load_overview(*_arguments: object) -> StudentOverview:
         return overview
 
     monkeypatch.setattr(student.api, "load_student_overview", load_overview)
