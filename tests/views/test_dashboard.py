@@ -12,6 +12,7 @@ from PySide6.QtTest import QTest
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses import announcements, course
 from lms_desktop.client.courses.extensions import grant_extension
+from lms_desktop.client.courses.plan import count_progress, load_plan
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.student.own_grades import load_own_grades, status_badge
 from lms_desktop.client.machines.machines import create_provisioning_file
@@ -192,8 +193,8 @@ def test_a_student_sees_her_progress_and_reaches_the_tutor_by_keyboard(open_app)
     mia.window.resize(1366, 740)
     mia.settle()
     progress = mia.run(dashboard.load_student_overview(mia.window.session)).progress[0]
-    done = progress.submitted + progress.read
-    assert f"{done} of {progress.assignments + progress.materials} done" in mia.visible_text(mia.page)
+    done, total = count_progress(mia.run(load_plan(mia.window.session, progress.course)).items)
+    assert f"{done} of {total} done" in mia.visible_text(mia.page)
     stops = list(tab_order(mia.page, None))
     tile = [f"dashboard.{part}.{progress.course}" for part in ("course", "next", "ask")]
     assert [stop.objectName() for stop in stops[:3]] == tile

@@ -141,8 +141,7 @@ class PlanItem(NamedTuple):
         """Whether the item counts in the student's progress. Headings and undone optional work do not."""
         if self.status is None:
             return not self.is_heading
-        status = self.status.status_at(now_ms())
-        return status.is_done or status.is_required
+        return self.status.status_at(now_ms()).counts_in_plan
 
 
 @dataclass(frozen=True)

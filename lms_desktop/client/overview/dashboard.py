@@ -78,6 +78,15 @@ class StudentOverview:
         """The number of released grades that the student has not viewed."""
         return sum(item.has_unread_grade for item in self.feedback)
 
+    def count_progress(self, course_id: int, now: int) -> tuple[int, int]:
+        """Count a course's done items at `now` (Unix ms) and all its items, as its plan does."""
+        materials = [row for row in self.progress if row.course == course_id]
+        listed = [row for row in self.statuses if row.course == course_id and row.is_listed]
+        statuses = [row.status_at(now) for row in listed if not row.is_inactive]
+        work = [status.is_done for status in statuses if status.counts_in_plan]
+        done = sum(work) + sum(row.read for row in materials)
+        return done, len(work) + sum(row.materials for row in materials)
+
 
 @dataclass(frozen=True, slots=True)
 class InstructorOverview:

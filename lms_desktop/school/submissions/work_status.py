@@ -216,6 +216,11 @@ class WorkStatus:
         return facts.has_rubric_scores and has_no_total and self.is_gradable and not facts.needs_grading
 
     @property
+    def counts_in_plan(self) -> bool:
+        """Whether the work is one of the items in "3 of 5 done". Optional work counts once it is done."""
+        return self.is_done or self.is_required
+
+    @property
     def is_in_progress_count(self) -> bool:
         """Whether the work is one of the assignments in a count such as "3 of 5 submitted".
 

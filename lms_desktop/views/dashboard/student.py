@@ -84,9 +84,7 @@ class StudentDashboard(DashboardPage):
         self.show_cards(work, news, [Banner(text, "warning") for text in warnings])
 
     def _summarize(self, overview: api.StudentOverview, course: CourseRow) -> CourseSummary:
-        progress = [row for row in overview.progress if row.course == course.course]
-        done = sum(row.submitted + row.read for row in progress)
-        total = sum(row.assignments + row.materials for row in progress)
+        done, total = overview.count_progress(course.course, now_ms())
         return CourseSummary(
             course.course,
             course.content.title,

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.client.courses import course
-from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.courses.plan import count_progress, load_plan
 from lms_desktop.client.coursework.posting import duplicate
 from lms_desktop.client.discussions.topics import edit_post, write_post
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
@@ -125,6 +125,15 @@ def test_an_optional_discussion_is_announced_and_listed_but_not_required(omar: A
     assert topic in {status.assignment for status in omar.run(load_student_overview(mia)).due}
     (entry,) = (entry for entry in omar.run(load_own_grades(mia)) if entry.assignment == topic)
     assert status_badge(entry) == ("Not required", "")
+
+
+def test_the_dashboard_counts_an_optional_discussion_like_the_plan(omar: Actor, open_app) -> None:
+    topic = publish_topic(omar, grading=GradingType.UNGRADED, points=0)
+    course_id = omar.run(course.get_assignment(omar.window.session, topic)).course
+    mia = open_app("A").sign_in("mia")
+    mia.run(write_post(mia.window.session, assignment=topic, text="Yes"))
+    done, total = count_progress(mia.run(load_plan(mia.window.session, course_id)).items)
+    mia.wait_for_text(f"{done} of {total} done")
 
 
 def test_the_submissions_tab_says_who_has_posted(omar: Actor, open_app) -> None:
