@@ -175,6 +175,11 @@ def format_formal_date(day: date) -> str:
     return _format_date(day, _("d MMMM y"))
 
 
+def format_day_and_month(day: date) -> str:
+    """Format a date for a chart's axis, such as "3 Oct". Every supported language puts the day first."""
+    return _format_date(day, "d MMM")
+
+
 def _format_date(day: date, pattern: str) -> str:
     _load_babel()
     from babel import dates

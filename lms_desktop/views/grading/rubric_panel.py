@@ -180,7 +180,7 @@ class RubricPanel(QWidget):
         text = _("Grade one criterion at a time")
         self._single = named(QCheckBox(text), "grading.one_criterion", text)
         self._single.toggled.connect(self._on_scope_toggled)
-        self.setLayout(vbox(self._single, self._criteria, gap=0))
+        self.setLayout(vbox(self._criteria, self._single, gap=0))
         self.hide()
 
     @property

@@ -17,7 +17,7 @@ from lms_desktop.client.messages.threads import ThreadSummary
 from lms_desktop.client.students.attention import ATTENTION_CHANGES
 from lms_desktop.client.students.concerns import MissingWork
 from lms_desktop.client.students.profile import CourseStanding, StudentProfile, load_student_profile
-from lms_desktop.i18n import _, format_formal_date
+from lms_desktop.i18n import _, format_day_and_month
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.courses import CourseRow
@@ -273,7 +273,7 @@ def _build_charts(standing: CourseStanding) -> QLayout:
 def _weekly_bars(attendance: AttendanceSummary) -> list[Bar]:
     bars = [
         Bar(
-            format_formal_date(day),
+            format_day_and_month(day),
             round(HUNDRED_PERCENT * counts.rate),
             "warning" if counts.absent else "success",
             f"{counts.attended} / {counts.expected}",

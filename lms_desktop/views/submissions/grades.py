@@ -67,7 +67,7 @@ from lms_desktop.views.widgets.tables import Column, Table
 
 MAX_PROGRESS_HEIGHT = 180
 COURSE_COLUMN = 1
-MIN_WIDTH_WITH_COURSE_COLUMN = 1000
+MIN_WIDTH_WITH_COURSE_COLUMN = 1100
 MIN_SIDE_PANEL_WIDTH = 360
 MAX_SIDE_PANEL_WIDTH = 480
 
@@ -113,7 +113,7 @@ class MyWorkPage(Page):
                     right=True,
                     key=lambda item: -1 if item.earned is None else item.earned,
                 ),
-                Column("", lambda item: status_badge(item)[0], 140, tone=lambda item: status_badge(item)[1]),
+                Column("", _format_status, 140, tone=lambda item: status_badge(item)[1]),
             ],
             identity=lambda item: item.assignment,
         )
@@ -286,10 +286,9 @@ class MyWorkPage(Page):
                 Route("assignment", status.assignment, status.course_title)
             ),
         )
-        self._detail.addLayout(hbox(open_button, None))
         title = label(status.title, "section", wrap=True)
         title.setMinimumWidth(1)  # or one long word pushes the grade out of the window
-        self._detail.addWidget(title)
+        self._detail.addLayout(hbox(title, open_button, stretch=0))
         if grade is not None:
             self._detail.addWidget(grade_card(grade, self.context, self._files))
             if grade.content.rubric is not None:
@@ -300,6 +299,13 @@ class MyWorkPage(Page):
             self._detail.addWidget(_ungraded_card(deadline))
         if len(history) > 1:
             self._detail.addWidget(history_card(history, self.context.zone))
+
+
+def _format_status(entry: api.StudentGradeEntry) -> str:
+    """Return the status, unless it only repeats the points beside it."""
+    if entry.status_at(now_ms()).state is WorkState.GRADED and not entry.has_unread_grade:
+        return ""
+    return status_badge(entry)[0]
 
 
 def _ungraded_card(deadline: StudentDeadline) -> Card:
