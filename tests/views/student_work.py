@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from PySide6.QtWidgets import QPushButton
+from PySide6.QtWidgets import QPushButton, QWidget
 
 from lms_desktop.client.people import people
 from tests.e2e.lab import sign_in
@@ -40,11 +40,11 @@ def reset_passphrase(zofia: Actor) -> None:
 def start_working(actor: Actor, assignment: int) -> Path:
     """Open an assignment's workspace, and return its folder."""
     navigate(actor, "assignment", assignment)
-    if "In class" in actor.visible_text():
+    if any(offer.isVisible() for offer in actor.page.findChildren(QWidget, "workspace.open")):
+        actor.press("workspace.open")
+    else:
         actor.choose_menu_item("workspace.more", "workspace.start")
         actor.settle()
-    else:
-        actor.press("workspace.open")
     actor.wait_until(lambda: not actor.page.tasks.is_running("workspace"))
     return actor.page.workspace_panel.workspace.folder.path
 

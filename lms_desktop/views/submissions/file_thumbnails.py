@@ -1,12 +1,13 @@
 """The files that a student is about to submit, with a thumbnail of each photo and PDF."""
 
 import asyncio
+import math
 from collections.abc import Callable, Sequence
 from typing import Any
 
 from PySide6.QtCore import QRect, QSize, Qt, Signal
-from PySide6.QtGui import QColor, QIcon, QImage, QPainter, QPixmap
-from PySide6.QtWidgets import QListView, QStyleOptionViewItem, QWidget
+from PySide6.QtGui import QColor, QIcon, QImage, QPainter, QPixmap, QResizeEvent
+from PySide6.QtWidgets import QListView, QStyle, QStyleOptionViewItem, QWidget
 
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.formatting import format_size
@@ -14,7 +15,7 @@ from lms_desktop.documents.preview.embeds import render_thumbnail
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _
 from lms_desktop.system.limited_process import ResourceLimitError
-from lms_desktop.views.widgets.common import named
+from lms_desktop.views.widgets.common import named, restyle
 from lms_desktop.views.widgets.direction import BidiDelegate
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.tables import Column, Index, RowsModel
@@ -24,8 +25,10 @@ from lms_desktop.views.widgets.theme import theme
 THUMBNAIL_SIDE = 96  # pixels
 ROW_ICON_SIDE = 18
 PLACEHOLDER_ICON_SIDE = 36
+FRAME_ROOM = 8  # the list's border and padding, on both sides together
 MAX_ROWS_SHOWN = 5
-TILES_PER_LINE = 4  # in the usual width of a column
+MAX_TILE_LINES = 2
+MIN_TILE_WIDTH = THUMBNAIL_SIDE + 6
 MAX_FILE_BYTES = 50_000_000  # A larger file is not read into memory just for its thumbnail.
 MAX_THUMBNAILS = 200
 
@@ -89,7 +92,6 @@ class FileThumbnails(QListView):
         delegate.painted.connect(self._request_thumbnail)
         self.setItemDelegate(delegate)
         self.setUniformItemSizes(True)
-        self.setTextElideMode(Qt.TextElideMode.ElideLeft)
         self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.setVerticalScrollMode(QListView.ScrollMode.ScrollPerPixel)
         self.selectionModel().selectionChanged.connect(lambda *_: self.selection_changed.emit())
@@ -107,15 +109,31 @@ class FileThumbnails(QListView):
         self.setResizeMode(QListView.ResizeMode.Adjust)
         side = THUMBNAIL_SIDE if is_tiled else ROW_ICON_SIDE
         self.setIconSize(QSize(side, side))
-        tile = QSize(side + 18, side + self.fontMetrics().height() + 16)
-        self.setGridSize(tile if is_tiled else QSize())
-        if is_tiled:
-            height = tile.height() * (1 if len(files) <= TILES_PER_LINE else 2)
-        else:
-            height = self.sizeHintForRow(0) * min(len(files), MAX_ROWS_SHOWN)
-        self.setFixedHeight(height + 8)
+        self.setTextElideMode(Qt.TextElideMode.ElideMiddle if is_tiled else Qt.TextElideMode.ElideLeft)
+        restyle(self, role="tiles" if is_tiled else "")
+        self._fit_files()
         if selected is not None:
             self.select(selected.file.name)
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        super().resizeEvent(event)
+        self._fit_files()
+
+    def _fit_files(self) -> None:
+        """Spread the tiles over the width, and make the list as high as its first few lines."""
+        count = self.rows.rowCount()
+        if self.rows.is_tiled:
+            # Qt keeps room for the scroll bar when it wraps, even while the bar is hidden.
+            scroll_bar = self.style().pixelMetric(QStyle.PixelMetric.PM_ScrollBarExtent, None, self)
+            width = self.width() - scroll_bar - FRAME_ROOM
+            per_line = max(1, width // MIN_TILE_WIDTH)
+            tile = QSize(width // per_line, THUMBNAIL_SIDE + self.fontMetrics().height() + 16)
+            self.setGridSize(tile)
+            height = tile.height() * min(math.ceil(count / per_line), MAX_TILE_LINES)
+        else:
+            self.setGridSize(QSize())
+            height = self.sizeHintForRow(0) * min(count, MAX_ROWS_SHOWN)
+        self.setFixedHeight(height + FRAME_ROOM)
 
     def select(self, name: str) -> None:
         """Select the file with this name, if there is one."""

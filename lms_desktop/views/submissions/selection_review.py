@@ -16,7 +16,7 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.submissions.file_thumbnails import FileThumbnails, has_thumbnail
 from lms_desktop.views.submissions.selection_dialogs import PreviewDialog
-from lms_desktop.views.widgets.common import button, clear_layout, hbox, label, relabel, vbox, wrap_layout
+from lms_desktop.views.widgets.common import button, clear_layout, hbox, label, relabel, vbox
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.layouts import FlowLayout
 
@@ -35,41 +35,41 @@ class SelectionReview(QWidget):
         self._prepared = api.PreparedSubmission(())
         self._checks = vbox(gap=6)
         self.keep_button = button("", "submission.keep", icon_name="history")
-        self.start_over_button = button(_("St&art over"), "submission.start_over")
-        self._preview_button = button(
-            _("Pre&view"), "submission.preview", icon_name="file", on_click=self._preview_file
-        )
-        self.add_button = button(_("Add &more ..."), "submission.add", icon_name="plus")
-        actions = FlowLayout(
-            self.start_over_button, self.add_button, self._preview_button, first_at_left=True
-        )
-        self.setLayout(
-            vbox(self._checks, hbox(self.keep_button, None), self._build_file_list(), actions, gap=10)
-        )
-
-    def _build_file_list(self) -> QWidget:
-        self.files = FileThumbnails()
-        self.files.selection_changed.connect(self._update_buttons)
-        self.files.activated.connect(lambda _index: self._preview_file())
-        self._remove_button = button(
-            _("R&emove"), "submission.remove", icon_name="close", on_click=self._remove_selected
-        )
-        self.combine_button = button(
-            _("Combine into P&DF ..."),
-            "submission.combine",
-            icon_name="file",
-        )
         self.excluded_button = button(_("Review excluded files ..."), "submission.excluded")
         self._remove_previous_button = button(
             _("Remove previous files"), "submission.remove_previous", on_click=self._remove_previous_files
         )
-        return wrap_layout(
-            vbox(
-                FlowLayout(self.excluded_button, self._remove_previous_button),
-                self.files,
-                FlowLayout(self._remove_button, self.combine_button),
-                gap=8,
-            )
+        self.files = FileThumbnails()
+        self.files.selection_changed.connect(self._update_buttons)
+        self.files.activated.connect(lambda _index: self._preview_file())
+        remedies = FlowLayout(
+            self.keep_button, self.excluded_button, self._remove_previous_button, align_left=True
+        )
+        self.setLayout(vbox(self._checks, remedies, self.files, self._build_toolbar(), gap=8))
+
+    def _build_toolbar(self) -> FlowLayout:
+        """Build the buttons below the files. They are quiet, so that only Submit stands out."""
+        self.add_button = button(_("Add &more ..."), "submission.add", kind="quiet", icon_name="plus")
+        self._preview_button = button(
+            _("Pre&view"), "submission.preview", kind="quiet", icon_name="search", on_click=self._preview_file
+        )
+        self._remove_button = button(
+            _("R&emove"), "submission.remove", kind="quiet", icon_name="close", on_click=self._remove_selected
+        )
+        self.combine_button = button(
+            _("Combine into P&DF ..."), "submission.combine", kind="quiet", icon_name="file"
+        )
+        self.start_over_button = button(
+            _("St&art over"), "submission.start_over", kind="quiet", icon_name="history"
+        )
+        return FlowLayout(
+            self.add_button,
+            self._preview_button,
+            self._remove_button,
+            self.combine_button,
+            self.start_over_button,
+            align_left=True,
+            gap=2,
         )
 
     def show_selection(self, prepared: api.PreparedSubmission) -> None:

@@ -80,11 +80,9 @@ class SubmitPanel(Card):
         self._file_links = self._build_file_links()
         self.resubmit_button = button("", "submission.resubmit", on_click=self._start_resubmission)
         self.unsubmit_button = button(
-            _("Unsubmi&t ..."), "submission.unsubmit", icon_name="history", on_click=self._confirm_unsubmit
+            _("Unsubmi&t ..."), "submission.unsubmit", kind="quiet", on_click=self._confirm_unsubmit
         )
-        self._actions = wrap_layout(
-            FlowLayout(self.resubmit_button, self.unsubmit_button, first_at_left=True)
-        )
+        self._actions = wrap_layout(FlowLayout(self.resubmit_button, self.unsubmit_button))
         self._comment = self._build_comment()
         self.submit_button = button(
             _("&Submit"), "submission.submit", kind="primary", icon_name="send", on_click=self._submit
@@ -116,15 +114,8 @@ class SubmitPanel(Card):
             self._status_label,
             self._pending_box,
         )
-        add_to_layout(
-            self.body,
-            (
-                self._title,
-                *self._sections,
-                self.workspace,
-                self._actions,
-            ),
-        )
+        self._header = hbox(self._title, stretch=0)
+        add_to_layout(self.body, (self._header, *self._sections, self.workspace, self._actions))
         self._show_only()
 
     def _build_file_links(self) -> QWidget:
@@ -241,9 +232,9 @@ class SubmitPanel(Card):
         current = details.current_version
         deadline = details.deadline
         in_workspace = self.workspace.is_preferred
-        last = self._actions if in_workspace else self.workspace
-        self.body.removeWidget(last)
-        self.body.addWidget(last)
+        self.body.removeWidget(self._actions)
+        self._header.removeWidget(self._actions)
+        (self.body if in_workspace else self._header).addWidget(self._actions)
         self._title.setText(_idle_title(details))
         relabel(self.resubmit_button, _("Upload files instead") if in_workspace else _("&Resubmit"))
         restyle(self.resubmit_button, kind="link" if in_workspace else "")

@@ -64,6 +64,7 @@ class WorkspacePanel(QWidget):
         self.workspace: Workspace
         self._reporter: PresenceReporter
         self._is_leading = self._is_loaded = self._exists = self._can_submit = False
+        self._has_submitted = False
         self._submitted: PreparedSubmission | None = None
         self._unsubmitted = Banner()
         self._task: asyncio.Task[Any] | None = None
@@ -133,12 +134,15 @@ class WorkspacePanel(QWidget):
         self._code.loaded.connect(self.update_status)
         self._title = label(_("Workspace"), "strong")
         self._notice = label("", "small", wrap=True)
-        header = hbox(self._title, self._offer, None, self._hand, self._more)
+        self._inline_notice = label("", "small", wrap=True)
+        heading = vbox(self._title, hbox(self._offer, None), self._inline_notice, gap=0)
+        header = hbox(heading, self._hand, self._more, stretch=0)
         self.notices = (self._quarantined, self._warning, self._unsubmitted, self._queued)
         actions = FlowLayout(self._open, self._submit, first_at_left=True), hbox(self._code, None)
         self.setLayout(vbox(divider(), header, self._status, *actions, self._progress, self._notice))
         for widget in (
             self._title,
+            self._inline_notice,
             self._status,
             self._open,
             self._offer,
@@ -152,6 +156,7 @@ class WorkspacePanel(QWidget):
         """Show the status, and report the student as present."""
         self.workspace, self._reporter = self._page.context.workspaces.attend(details.row)
         self._can_submit = details.deadline.accepts_submissions
+        self._has_submitted = details.current_version is not None
         self._code.refresh(details.row.course)
         if not self._is_loaded or self.workspace.warning:
             self._is_loaded = True
@@ -228,12 +233,14 @@ class WorkspacePanel(QWidget):
         """Show the workspace's full controls if `is_expanded`, or else only a menu entry that starts it.
 
         The collapsed form suits work other than programs, which needs no folder. It also has a link if the
-        assignment has attachments, because they may be starter files.
+        assignment has attachments, because they may be starter files. After a submission, it shrinks to one
+        row, in which the privacy notice replaces the heading.
         """
         content = self.workspace.row.content
         takes_files = content.kind.takes_files or content.files is not None
         is_offered = takes_files and self._can_submit and not is_expanded
-        has_link = is_offered and content.files is not None
+        is_one_row = self._has_submitted and not is_expanded
+        has_link = is_offered and content.files is not None and not is_one_row
         for widget in (self._open, self._status):
             widget.setVisible(is_expanded)
         start, *others = self._more.menu().actions()
@@ -242,9 +249,12 @@ class WorkspacePanel(QWidget):
             action.setVisible(is_expanded)
         self._more.setVisible(is_expanded or is_offered)
         self._offer.setVisible(has_link)
-        self._title.setVisible(not has_link)
+        self._title.setVisible(not (has_link or is_one_row))
         self._title.setText(_("Workspace") if is_expanded else _("In class"))
-        self._notice.setText(self._privacy_notice(is_expanded=is_expanded))
+        for notice in (self._notice, self._inline_notice):
+            notice.setText(self._privacy_notice(is_expanded=is_expanded))
+        self._notice.setHidden(is_one_row)
+        self._inline_notice.setVisible(is_one_row)
 
     def _privacy_notice(self, *, is_expanded: bool) -> str:
         if self._code.has_tests:

@@ -43,6 +43,27 @@ def test_of_thirty_photos_only_those_in_view_get_thumbnails(open_app, scenario, 
     assert "29 files" in zofia.visible_text()
 
 
+def test_four_photos_are_all_in_view_at_any_width(open_app, scenario, tmp_path: Path) -> None:
+    zofia = choose_files(open_app, scenario, tmp_path, photos(4, (80, 60)))
+    tiles = zofia.find("submission.files")
+    for width in (1024, 1200, 1280, 1366, 1920):
+        zofia.window.resize(width, 740)
+        zofia.settle()
+        last = tiles.visualRect(tiles.rows.index(3, 0))
+        assert tiles.viewport().rect().contains(last), width
+
+
+def test_after_submitting_a_workspace_is_offered_only_in_the_menu(open_app, scenario, tmp_path: Path) -> None:
+    zofia = choose_files(open_app, scenario, tmp_path, photos(1, (80, 60)))
+    zofia.press("submission.submit")
+    zofia.wait_for_text("RECEIPT")
+    text = zofia.visible_text(zofia.page.submit_panel)
+    assert "In class" not in text
+    assert "Start a workspace" not in text
+    assert text.count("Course staff can see that you are here") == 1
+    assert zofia.find("workspace.more").menu().actions()[0].isVisible()
+
+
 def test_a_file_without_a_preview_is_submitted_and_can_be_opened(open_app, scenario, tmp_path: Path) -> None:
     zofia = choose_files(open_app, scenario, tmp_path, {"broken.png": bytes(range(256)) * 4})
     tiles = zofia.find("submission.files")
