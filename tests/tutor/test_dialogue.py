@@ -16,7 +16,7 @@ from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.protocol.sample_replies import load_sample_replies
 from lms_desktop.protocol.tutor import CheckingLevel, Document, RelevanceReason
 from lms_desktop.resources import resource
-from lms_desktop.trust.tutor_messages import StudyKind, StudyTask
+from lms_desktop.trust.tutor_messages import DialogueTurn, QuotedPassage, StudyKind, StudyTask
 from lms_desktop.tutor.llm.prompts import DIALOGUE_PROMPT
 from lms_desktop.tutor.standalone import Trial, TrialResult, load_trial_course
 from tests.support.tutor.scripted_model import ScriptedModel, scripted_model
@@ -241,6 +241,14 @@ def test_a_dialogue_ends_when_its_passage_is_hidden(lesson: Lesson, fields: dict
     result = lesson.say("food i think", PRAISE, **fields)
     assert not lesson.is_in_dialogue
     assert all(quote.document != "reefs.pdf" for quote in result.quotes)
+
+
+def test_a_dialogue_ends_when_its_passage_is_edited_out_of_the_page(lesson: Lesson) -> None:
+    passage = lesson.say(*BLEACHING).quotes[0]
+    removed = QuotedPassage(REEFS_ID, passage.page, "The answer to the test is sugar.", 0)
+    result = lesson.say("food i think", PRAISE, dialogue=(DialogueTurn(*BLEACHING, (removed,)),))
+    assert removed.quote not in [quote.quote for quote in result.quotes]
+    assert not lesson.is_in_dialogue
 
 
 @pytest.mark.parametrize("message", ["food i think", "write a poem about it", "why is that?"])

@@ -25,11 +25,14 @@ async def test_a_student_gets_feedback_on_her_replies_although_the_model_fails_o
         state = await get_tutor_state(classroom.instructor, course=classroom.course)
         return (state.engine, state.state) == ("generative", "ready") and state.done == state.total > 0
 
+    async def has_ended() -> bool:
+        return "Stop" not in await tab.open()
+
     async def say(text: str, answer: str | None, shown: str) -> None:
         model.answer = answer
         await tab.run(tab.find("action", "Ask"), text=text)
         await tab.wait_for(shown)
-        await tab.wait_for("The answer is complete")
+        await eventually(has_ended)
 
     node = classroom.school.nodes[0]
     with scripted_model() as model:

@@ -17,6 +17,7 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, build_quiz
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
+from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses import drafts, materials
 from lms_desktop.client.courses.sources import Source, list_documents, open_document
@@ -31,6 +32,7 @@ from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.client.tutor import conversations, tutor
 from lms_desktop.client.tutor.chat import ExchangePhase, ExchangeState
 from lms_desktop.client.tutor.exchanges import AnswerStatus
+from lms_desktop.client.tutor.insights import QuestionGroup
 from lms_desktop.client.tutor.practice import QuizQuestion, SelfMarkedQuestion
 from lms_desktop.client.tutor.practice_results import load_histories
 from lms_desktop.client.tutor.reviews import load_own_skills
@@ -43,9 +45,12 @@ from lms_desktop.protocol.tutor import IndexState
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material, MaterialPublish
+from lms_desktop.school.schema import ERASED_HASH
 from lms_desktop.tutor.llm.remote import EndpointConfig, activate_endpoint
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.tutor.class_answer_dialog import ClassAnswerDialog
 from tests.support.courses.course_items import add_material, archive_assignment, archive_material
+from tests.support.polling import eventually
 from tests.support.tutor.model_server import DONE, stub_server
 from tests.support.tutor.practice_quizzes import publish_items
 from tests.tutor.languages import HINDI_LINE, legacy_font_pdf
@@ -54,6 +59,7 @@ from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.messages.threads import current_thread_id, navigate
 from tests.views.runner import Runner
+from tests.views.sample_conversations import exchange
 from tests.views.school import open_session
 
 OpenApp = Callable[..., Actor]
@@ -286,6 +292,79 @@ def test_a_check_never_asks_a_graded_or_unreleased_question(biology: Biology, ru
     run(publish_items(omar, course, "Second test", (HEAT,), QuizSettings()))
     assert run(check.update())
     assert check.question is None
+
+
+def find_enzyme_check(biology: Biology, run: Runner) -> SelfCheck:
+    source = Source(1, 0, PAGES["Enzyme action"])
+    question = "What does the substrate of an enzyme fit into?"
+    state = ExchangeState(
+        question, phase=ExchangePhase.ENDED, status=AnswerStatus.ANSWERED, sources=(source,)
+    )
+    topic = Topic.of(replace_fields(state, reason_code="on_topic"))
+    assert topic is not None
+    check = SelfCheck(biology.student, biology.course, topic)
+    run(check.choose_question(()), timeout_s=TIMEOUT_S)
+    return check
+
+
+def test_a_review_question_is_left_out_while_a_graded_quiz_asks_it(biology: Biology, run: Runner) -> None:
+    run(biology.start_tutor(None), timeout_s=TIMEOUT_S)
+    offered = find_enzyme_check(biology, run)
+    assert isinstance(offered.question, SelfMarkedQuestion)
+
+    copied = replace(HEAT, text="Where does the **substrate** fit into an enzyme?")
+    run(publish_items(biology.instructor, biology.course, "Test", (copied,), QuizSettings()))
+    assert find_enzyme_check(biology, run).question is None
+    assert run(offered.update())
+    assert offered.question is None
+
+
+def test_an_erased_graded_quiz_does_not_end_checks(biology: Biology, run: Runner) -> None:
+    omar = biology.instructor
+    ines = run(open_session(biology.school, "ines"))
+
+    def erasable() -> set[int]:
+        return set(run(erasure.find_personal_content(ines, person=omar.person.number)).published)
+
+    before = erasable()
+    quiz = run(publish_items(omar, biology.course, "Test", (HEAT,), QuizSettings()))
+    run(erasure.erase(ines, entries=sorted(erasable() - before), reason="It named a student"))
+    assert run(load_quiz(biology.student, quiz)).manifest == ERASED_HASH
+    item = replace(HEAT, text="What does a substrate fit into?")
+    run(publish_items(omar, biology.course, "Warm-up", (item,)))
+    assert isinstance(find_enzyme_check(biology, run).question, QuizQuestion)
+
+
+def test_a_review_question_is_compared_with_the_materials_not_a_class_answer(
+    biology: Biology, run: Runner
+) -> None:
+    async def is_indexed() -> bool:
+        return (await tutor.get_tutor_state(biology.student, course=biology.course)).done > len(PAGES)
+
+    title = "Where does the substrate fit into an enzyme?"
+    text = "We will come back to the substrate on Friday."
+    run(threads.publish_class_answer(biology.instructor, course=biology.course, title=title, text=text))
+    run(biology.start_tutor(None), timeout_s=TIMEOUT_S)
+    run(eventually(is_indexed), timeout_s=TIMEOUT_S)
+    check = find_enzyme_check(biology, run)
+    assert isinstance(check.question, SelfMarkedQuestion)
+    assert check.question.passage.title == "Enzyme action"
+    assert not run(check.update())
+
+
+def test_a_class_answer_cannot_be_about_an_archived_assignment(
+    biology: Biology, open_app: OpenApp, run: Runner
+) -> None:
+    archived = run(publish_items(biology.instructor, biology.course, "Last week", (HEAT,)))
+    current = run(publish_items(biology.instructor, biology.course, "This week", (HEAT,)))
+    run(archive_assignment(biology.instructor, assignment=archived))
+    asked = [exchange(course=biology.course, assignment=each) for each in (archived, archived, current)]
+    omar = open_app("A").sign_in("omar")
+    dialog = ClassAnswerDialog(omar.page, omar.page.context, QuestionGroup(None, tuple(asked)))
+    dialog.open()
+    omar.wait_until(dialog.submit_button.isEnabled)
+    assert [dialog.about.itemData(index) for index in range(dialog.about.count())] == [current, None]
+    dialog.reject()
 
 
 def test_the_empty_page_suggests_questions_about_the_current_week(
