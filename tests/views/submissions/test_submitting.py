@@ -420,6 +420,7 @@ def test_resubmission_keeps_other_files_unless_removed(zofia: Actor, tmp_path: P
         path.write_text(path.name)
     panel.selection.add_files(files)
     zofia.press("submission.submit", settle=False)
+    zofia.press("receipt.details")
     zofia.wait_for_text("main.py and 2 more")
     zofia.press("submission.resubmit")
     files[0].write_text("print('better')")
@@ -434,6 +435,8 @@ def test_resubmission_keeps_other_files_unless_removed(zofia: Actor, tmp_path: P
     assert find_label_problems(zofia.window) == []
     zofia.press("submission.submit", settle=False)
     zofia.wait_for_text("Version 2")
+    zofia.wait_until(lambda: "Hide details" not in zofia.visible_text())  # The new receipt starts folded.
+    zofia.press("receipt.details")
     zofia.wait_for_text("main.py and 1 more")
     zofia.wait_until(lambda: not list(zofia.window.session.private_dir.glob("*")))
 
