@@ -178,11 +178,11 @@ def test_a_backup_that_could_not_be_compared_is_not_pruned(tmp_path: Path) -> No
     school.add_file(51)
     school.next_day()
 
-    def mend(done: int, total: int) -> None:
+    def repair_drive(done: int, total: int) -> None:
         if not done:
             lost.write_bytes(raw)
 
-    back_up(tmp_path, school, keep=1, progress=mend)
+    back_up(tmp_path, school, keep=1, progress=repair_drive)
     folders.verify_backup(lost, check_progress, RECOVERY)
 
 

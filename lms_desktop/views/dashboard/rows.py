@@ -84,7 +84,7 @@ def short_cards(
 
 
 def quiet_card(icon_name: str, tone: str, text: str) -> Card:
-    """Return the one line that stands in for an empty column."""
+    """Return the placeholder line of an empty column."""
     return Card(hbox(IconLabel(icon_name, tone, 20), label(text, "muted", wrap=True), gap=12, stretch=1))
 
 

@@ -259,12 +259,12 @@ async def _load_term_rows(session: Session) -> list[_SettingRow]:
     closed_ids = await load_closed_terms(session)
     today = await school_today(session)
     current = [term.full_name for term in terms if term.first_day <= today <= term.last_day]
-    begun = [term.full_name for term in terms if term.id not in closed_ids and term.first_day <= today]
+    open_terms = [term.full_name for term in terms if term.id not in closed_ids and term.first_day <= today]
     closed = [term.full_name for term in terms if term.id in closed_ids and today <= term.last_day]
     calendar = _("Current term: {term}").format(term=current[0]) if current else _("No term includes today.")
     rows = [_SettingRow("terms", "calendar", _("School calendar"), calendar, open_calendar)]
-    if begun:
-        value = _("Oldest open term: {term}").format(term=begun[0])
+    if open_terms:
+        value = _("Oldest open term: {term}").format(term=open_terms[0])
         rows.append(_SettingRow("close_term", "lock", _("Close a term"), value, open_close_term))
     if closed:
         value = _("Closed early: {term}").format(term=closed[0])
