@@ -55,6 +55,7 @@ python-zeroconf is used unmodified under the LGPL 2.1 or later. Its source is at
 https://github.com/python-zeroconf/python-zeroconf. To use your own version, install it beside the source of
 LMS Desktop and run `packaging/build.py`. You may reverse engineer this program to debug such changes.
 This software is based in part on the work of the Independent JPEG Group and of the FreeType Team.
+This product includes software developed by David Giffin <david@giffin.org>, as part of xlrd.
 The web page uses Pyodide under the MPL 2.0. Its source is at https://github.com/pyodide/pyodide.
 MathJax includes the font STIX Two Math, under the SIL Open Font License 1.1: https://www.stixfonts.org/.
 
