@@ -62,3 +62,8 @@ nav:
       - known-limitations.md
       - claims.md
       - benchmarks.md
+  - Development:
+      - development/testing.md
+      - development/recipes.md
+      - development/releasing.md
+      - development/dependencies.md

@@ -14,7 +14,7 @@ from lms_desktop.demo.school import ZONE
 
 IMAGES = Path(__file__).parents[2] / "docs" / "images"
 TAKEN_SEPARATELY = {"demo-launcher.png", "tutor-citation.png", "web-page.png"}
-"""CONTRIBUTING says how."""
+"""docs/development/releasing.md says how."""
 
 
 def run_tour(module: str, *arguments: str) -> None:

@@ -59,7 +59,7 @@ async def _signed_in(desk: Desk) -> AsyncIterator[Session]:
 async def _use_field(session: Session, desk: Desk) -> int:
     due = await session.now_ms() + DAY
     content = _new("school.courses.assignments:Assignment")(
-        "Timed", "", None, due, session.zone, 100, minutes=45
+        "Timed", "", None, due, session.zone, 100, made_up_number=45
     )
     sent = await add_assignment(session, course=desk.course, content=content, paths=())
     assert (await get_assignment(session, sent.record_id)).content == content

@@ -1,4 +1,4 @@
-"""Build a stand-in for the next release: a copy of this source, edited as CONTRIBUTING.md prescribes.
+"""Build a stand-in for the next release: a copy of this source, edited by the documented recipes.
 
 The test process is the old app. `Release.node_command` runs the new node, and `Release.call` the new app.
 """
@@ -135,7 +135,7 @@ VERSION: Final = replace_text("__init__.py", f'"{__version__}"', f'"{NEXT_VERSIO
 RULES: Final = replace_text(
     "wire.py", f"\nRULES_VERSION = {NEXT_RULES - 1}", f"\nRULES_VERSION = {NEXT_RULES}"
 )
-FIELD: Final = add_field(_ASSIGNMENTS, "Assignment", "minutes")
+FIELD: Final = add_field(_ASSIGNMENTS, "Assignment", "made_up_number")
 ENCRYPTED_FIELD: Final = add_field("assessment/grading_scheme.py", "LatePolicy", "grace_minutes")
 INDEX: Final = append(
     _ASSIGNMENTS,
@@ -186,7 +186,7 @@ EVERYTHING: Final = (
         for store in (_DATABASE, "node/outbox/outbox_db.py", "node/latest_values/store.py")
     ),
 )
-"""One change of each kind that CONTRIBUTING.md has a recipe for."""
+"""One change of each kind that docs/development/recipes.md has a recipe for."""
 
 _MAIN = """
 import os, runpy, sys

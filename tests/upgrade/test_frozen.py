@@ -1,4 +1,4 @@
-"""Released formats and rules change only by versioned additions. CONTRIBUTING.md has the recipes.
+"""Released formats and rules change only by versioned additions. See docs/development/recipes.md.
 
 Some tests compare this build with each frozen release. The others freeze this build in a temporary folder.
 """

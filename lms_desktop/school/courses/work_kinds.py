@@ -4,7 +4,7 @@ An assignment's `SubmissionType` selects one of the kinds below. Other modules a
 that they need, such as ``content.kind.can_resubmit``, so a new kind of work is declared here only.
 
 The rules read some of these values. Released rules never change, so neither may the capabilities of a
-released kind: see "Change a rule" in CONTRIBUTING.md.
+released kind: see "Change a rule" in docs/development/recipes.md.
 """
 
 from dataclasses import dataclass, replace

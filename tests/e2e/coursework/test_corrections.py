@@ -146,6 +146,24 @@ def test_every_field_is_either_corrected_or_kept() -> None:
     assert fields - corrected == OWN_FIELDS
 
 
+def test_a_quiz_setting_shares_no_name_with_another_field() -> None:
+    """`ItemPart` matches fields by name, so a shared name would be corrected under the wrong label."""
+    content = {name for kind in (Assignment, Material, Section) for name in kind.__struct_fields__}
+    assert content & set(QuizSettings.__struct_fields__) == set()
+
+
+@async_test
+async def test_corrections_compare_every_assignment_field_that_a_quiz_has(omar: Teacher) -> None:
+    bank = ItemBank(omar.session, omar.home)
+    (question,), _sent = await bank.add([ITEMS["single_choice"]])
+    await save_quiz_draft(bank, ITEM, QuizDraft("Check", plan=QuizPlan((FixedQuestion(question),))))
+
+    state = await omar.state(omar.home)
+
+    shared = set(Assignment.__struct_fields__) & set(QuizDraft.__struct_fields__)
+    assert shared - OWN_FIELDS <= set(state.values)
+
+
 @async_test
 async def test_only_what_changed_is_applied_and_a_conflict_is_kept(omar: Teacher) -> None:
     staff = omar.session

@@ -1,4 +1,4 @@
-"""CONTRIBUTING's recipe for a new page works."""
+"""The documented recipe for a new page works."""
 
 import re
 import sys
@@ -26,7 +26,8 @@ from lms_desktop.views.widgets.tables import Column, Table
 def test_the_example_page_lists_the_courses(
     open_app: Callable[..., Actor], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    recipe = (TESTS.parent / "CONTRIBUTING.md").read_text("utf-8").partition("## Add a page")[2]
+    recipes = (TESTS.parent / "docs" / "development" / "recipes.md").read_text("utf-8")
+    recipe = recipes.partition("## Add a page")[2]
     example = re.findall(r"```python\n(.*?)```", recipe, re.DOTALL)[0]
     module = ModuleType("lms_desktop.views.course_names")
     exec(IMPORTS + textwrap.dedent(example), vars(module))

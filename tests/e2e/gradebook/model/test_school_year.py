@@ -1,4 +1,4 @@
-"""Grades stay right through a school year. CONTRIBUTING.md explains how to explore other years."""
+"""Grades stay right through a school year. To explore other years, see docs/development/testing.md."""
 
 from collections.abc import Callable, Iterator
 from contextlib import closing

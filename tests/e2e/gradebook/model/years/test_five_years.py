@@ -1,4 +1,4 @@
-"""A school's records stay right for five years, while its computers fail. See CONTRIBUTING.md."""
+"""A school's records stay right for five years, while its computers fail (docs/development/testing.md)."""
 
 from collections import Counter
 from pathlib import Path

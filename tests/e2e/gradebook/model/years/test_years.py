@@ -1,4 +1,4 @@
-"""A small school's records stay right for three years. CONTRIBUTING.md explains how to play other stories."""
+"""A small school's records stay right for three years. See docs/development/testing.md."""
 
 from pathlib import Path
 
