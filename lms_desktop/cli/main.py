@@ -21,6 +21,7 @@ SUBCOMMANDS = {
     "tutor": N_("manage the tutor's language models, or try it on a folder"),
     "admin": N_("back up, restore or recover the school"),
     "doctor": N_("diagnose problems with this computer or the network"),
+    "computers": N_("list, add or remove computers, and set their roles"),
     "autograde": N_("test folders of Python submissions, without a school"),
     "roster": N_("import people and classes"),
     "calendar": N_("show or edit school years, terms and holidays"),
@@ -98,6 +99,11 @@ def _dispatch(arguments: list[str]) -> int:  # noqa: C901 - one case per subcomm
             from lms_desktop.cli import doctor
 
             return doctor.main(rest)
+        case ["computers", *rest]:
+            set_language_from_environment()
+            from lms_desktop.cli import computers
+
+            return computers.main(rest)
         case ["autograde", *rest]:
             set_language_from_environment()
             from lms_desktop.cli import autograde

@@ -17,6 +17,7 @@ from typing import Final
 from lms_desktop.client import errors
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
+from lms_desktop.school.outcomes import Outcome
 from lms_desktop.wire import InvalidDataError
 
 
@@ -32,15 +33,19 @@ class ExitStatus(IntEnum):
     NO_QUORUM = 7
     DISK_FULL = 8
     INCOMPLETE = 9
+    NOT_JOINED = 10
     INTERRUPTED = 130
 
 
 _JOINERS: Final = "\u200c\u200d"  # part of words in Arabic and Indic scripts
 _STATUS_BY_CODE: Final = {
     "no_quorum": ExitStatus.NO_QUORUM,
+    "needed": ExitStatus.NO_QUORUM,
     "not_ready": ExitStatus.NO_SERVICE,
     "disk_full": ExitStatus.DISK_FULL,
     "backup_full": ExitStatus.DISK_FULL,
+    Outcome.LAST_STORAGE_NODE: ExitStatus.BAD_INPUT,
+    Outcome.PROVISIONAL_ADMINISTRATOR: ExitStatus.NOT_ALLOWED,
 }
 _STATUS_BY_TYPE: Final = {  # subclasses first
     errors.SchoolOfflineError: ExitStatus.NO_QUORUM,

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from lms_desktop.cli.reporting import CommandReport, ExitError, ExitStatus, parse_arguments, show_progress
-from lms_desktop.cli.signed_in import add_command, run_signed_in
+from lms_desktop.cli.signed_in import add_command, require_administrator, run_signed_in
 from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.courses.years import find_year, load_years
 from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
@@ -140,8 +140,7 @@ class _InvitationFiles:
 
 
 async def _import(session: Session, options: argparse.Namespace) -> CommandReport:
-    if session.person.role is not Role.ADMINISTRATOR:
-        raise ExitError(ExitStatus.NOT_ALLOWED, _("Run this command with an administrator's credentials."))
+    require_administrator(session)
     plan = await _preview(session, options)
     removed = await _skip_removed_staff(session, plan)
     deactivated = []

@@ -20,7 +20,7 @@ from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.courses.years import load_current_year
 from lms_desktop.client.errors import InvalidInputError, NodeUnreachableError, SignInError, file_read_error
 from lms_desktop.client.files.user_folder import open_user_folder
-from lms_desktop.client.session import Session
+from lms_desktop.client.session import Role, Session
 from lms_desktop.client.signin.signin import load_school, sign_in
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
@@ -50,18 +50,23 @@ def add_command(
         metavar="FILE",
         help=_("a private file with a username and a passphrase on two lines, or - for standard input"),
     )
+    add_node_options(parser, wait_s=30)
+    add_report_options(parser, has_dry_run=has_dry_run)
+    return parser
+
+
+def add_node_options(parser: argparse.ArgumentParser, *, wait_s: int) -> None:
+    """Add `--data`, and `--wait` with the default `wait_s`."""
     parser.add_argument(
         "--data", type=Path, default=config.machine_data_dir(), help=_("data folder, if not the default")
     )
     parser.add_argument(
         "--wait",
         type=int,
-        default=30,
+        default=wait_s,
         metavar="SECONDS",
-        help=_("how long to wait for the school to come online (default: 30)"),
+        help=_("how long to wait for the school to come online (default: {n})").format(n=wait_s),
     )
-    add_report_options(parser, has_dry_run=has_dry_run)
-    return parser
 
 
 def run_signed_in(options: argparse.Namespace) -> int:
@@ -110,13 +115,24 @@ async def _wait_for_school(link: NodeClient, wait_s: int) -> None:
         await asyncio.sleep(_POLL_INTERVAL_S)
 
 
-async def _require_school(link: NodeClient) -> None:
+def require_service(link: NodeClient) -> None:
+    """Raise `NodeUnreachableError` at once if the node is not running. A request would wait for it."""
     if not is_listening(link.data_dir):
         raise NodeUnreachableError(
             _("The background service is not running."),
             location=str(link.data_dir),
             hint=_("Start it or open LMS Desktop, then run the command again."),
         )
+
+
+def require_administrator(session: Session) -> None:
+    """Raise `ExitError` unless an administrator has signed in."""
+    if session.person.role is not Role.ADMINISTRATOR:
+        raise ExitError(ExitStatus.NOT_ALLOWED, _("Run this command with an administrator's credentials."))
+
+
+async def _require_school(link: NodeClient) -> None:
+    require_service(link)
     await load_school(link)
     status = await link.call(GetStatus())
     if any(active.alarm is Alarm.DISK_FULL for active in status.alarms):

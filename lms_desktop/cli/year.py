@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from lms_desktop.cli.reporting import CommandReport, ExitError, ExitStatus, parse_arguments, show_progress
-from lms_desktop.cli.signed_in import add_command, run_signed_in
+from lms_desktop.cli.signed_in import add_command, require_administrator, run_signed_in
 from lms_desktop.client.courses.years import describe_year, load_years, match_year
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.machines import year_archives
@@ -19,7 +19,7 @@ from lms_desktop.client.rollover.planning import (
     plan_rollover,
 )
 from lms_desktop.client.rollover.starting import check_rollover, load_rollover, start_next_year
-from lms_desktop.client.session import Role, Session
+from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 
 
@@ -116,8 +116,7 @@ def _parse_pair(text: str) -> tuple[str, str]:
 
 
 async def _start(session: Session, options: argparse.Namespace) -> CommandReport:
-    if session.person.role is not Role.ADMINISTRATOR:
-        raise ExitError(ExitStatus.NOT_ALLOWED, _("Run this command with an administrator's credentials."))
+    require_administrator(session)
     state = await _load_state(session, options.name)
     plan = plan_rollover(state, _read_choices(state, options))
     await check_rollover(session, plan)

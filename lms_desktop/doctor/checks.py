@@ -55,18 +55,15 @@ async def _run_checks(data_dir: Path, name: str) -> list[Finding]:
         if name:
             online = {machine.machine for machine in snapshot.machines if machine.online}
             return diagnose_peer(name, snapshot.machines, online, snapshot.info.machine)
-        access = await link.query(get_access_settings) if snapshot.machines else []
-        is_on_internet = any(settings.gateway_enabled for settings in access)
         connectivity = await node_checks.check_connectivity(link, snapshot) if snapshot.machines else []
         return [
             *check_data_folder(data_dir),
             Finding("service", Health.OK, _("The background service is running.")),
             *_check_listening_ports(*snapshot.address),
             *node_checks.check_cluster(snapshot),
-            *node_checks.check_alarms(snapshot.status),
             *connectivity,
             *(await node_checks.check_dropped_messages(link)),
-            *(await node_checks.check_backup(link, is_required=is_on_internet)),
+            *(await node_checks.check_backup_folder(link, snapshot)),
             *(await node_checks.check_tutor(link) if snapshot.machines else []),
             *(await check_gateway(link, snapshot) if snapshot.machines else []),
             *(await _check_school_sign_in(link) if snapshot.machines else []),
@@ -132,8 +129,10 @@ def _check_stopped_service(data_dir: Path) -> Finding:
             )
         except (NodeError, OSError, sqlite3.Error):
             text = _("The background service does not appear to be running.")
-            return Finding("service", Health.NOTE, text, start)
-    return Finding("service", Health.NOTE, _("The background service is not running."), start)
+            return Finding("service", Health.FAULT, text, start)
+    # Without a data folder, the program has never run here.
+    health = Health.FAULT if data_dir.exists() else Health.NOTE
+    return Finding("service", health, _("The background service is not running."), start)
 
 
 def diagnose_peer(

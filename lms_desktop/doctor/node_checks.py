@@ -1,22 +1,19 @@
 """Health checks that query the running node: connectivity, clocks, versions, backups and the tutor."""
 
 import asyncio
-import time
 from dataclasses import dataclass
 
 from lms_desktop import __version__
 from lms_desktop.client.connection.node_client import NodeClient
-from lms_desktop.client.errors import ClientError, NodeRequestError
+from lms_desktop.client.errors import ClientError
 from lms_desktop.client.machines.diagnostics import Finding, Health
-from lms_desktop.client.machines.machines import ClockNotice, get_clock_notice
+from lms_desktop.client.machines.lab_health import VOTER_ROLES, LabArea, LabBackups, assess_lab, observe_lab
+from lms_desktop.client.machines.machines import ClockNotice, get_clock_notice, load_lab_backups
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.node.backup.plan import OVERDUE_MS
 from lms_desktop.node.consensus.validation import MAX_CLOCK_SKEW_MS
 from lms_desktop.node.transport import peer_transport
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import (
-    BackupState,
-    GetBackupState,
     GetIdentity,
     GetStatus,
     GetTutorState,
@@ -34,7 +31,6 @@ CLOCK_SKEW_WARNING_MS = 5_000
 REQUEST_TIMEOUT_S = 5.0
 LIST_BACKUPS_TIMEOUT_S = 30.0
 MAX_PEERS_QUERIED = 200
-VOTER_ROLES = ("leader", "voter")
 BENIGN_DROP_REASONS = (
     "not sent",
     "no address",
@@ -45,9 +41,7 @@ BENIGN_DROP_REASONS = (
 """Drops that are normal when machines shut down, join, leave or are upgraded."""
 
 
-SEPARATELY_CHECKED_ALARMS = frozenset(
-    (Alarm.BACKUP_OVERDUE, Alarm.CLOCK_SKEW, Alarm.MESSAGES_DROPPED, Alarm.SNAPSHOTS_LARGE)
-)
+SEPARATELY_CHECKED_ALARMS = frozenset((Alarm.CLOCK_SKEW.value, Alarm.MESSAGES_DROPPED.value))
 """Alarms that have a dedicated check in this module."""
 
 
@@ -61,6 +55,7 @@ class NodeSnapshot:
     school: SchoolRow | None
     machines: tuple[MachineInfo, ...]
     clock: ClockNotice = ClockNotice()  # noqa: RUF009  # frozen
+    backups: LabBackups | None = None
 
 
 async def fetch_snapshot(link: NodeClient) -> NodeSnapshot:
@@ -80,58 +75,19 @@ async def fetch_snapshot(link: NodeClient) -> NodeSnapshot:
         schools[0] if schools else None,
         members.machines,
         await get_clock_notice(link, status),
+        await load_lab_backups(link),
     )
 
 
 def check_cluster(snapshot: NodeSnapshot) -> list[Finding]:
-    """Check versions, membership, quorum, clocks, divergence and the size of snapshots."""
+    """Report the lab's health, and check versions, membership and clocks."""
+    health = assess_lab(observe_lab(snapshot.machines, snapshot.status, backups=snapshot.backups))
     return [
         *_check_versions(snapshot),
         *_check_membership(snapshot),
+        *(finding for finding in health.findings if finding.area not in SEPARATELY_CHECKED_ALARMS),
         *_check_clock_skew(snapshot),
         *_check_cluster_time(snapshot),
-        *_check_divergence(snapshot),
-        *_check_guest_snapshots(snapshot),
-    ]
-
-
-def _check_guest_snapshots(snapshot: NodeSnapshot) -> list[Finding]:
-    alarm = Alarm.SNAPSHOTS_LARGE
-    if not any(alarm in machine.storage_alarms for machine in snapshot.machines):
-        return []
-    return [Finding(alarm.value, Health.NOTE, _(alarm.message), _(alarm.remedy))]
-
-
-def check_alarms(status: NodeStatus) -> list[Finding]:
-    """Report the node's active alarms, except those that have a dedicated check."""
-    return [
-        Finding(
-            raised.alarm.value,
-            Health.NOTE if raised.alarm.self_healing else Health.FAULT,
-            raised.message,
-            raised.remedy,
-        )
-        for raised in status.visible_alarms
-        if raised.alarm not in SEPARATELY_CHECKED_ALARMS
-    ]
-
-
-def _check_divergence(snapshot: NodeSnapshot) -> list[Finding]:
-    """Report peers whose ledger differs from the others. For this machine, an alarm reports that."""
-    return [
-        Finding(
-            "divergence",
-            Health.FAULT,
-            _("The data on {name} differs from the other computers at entry {index}.").format(
-                name=peer.name, index=peer.diverged_at
-            ),
-            _(
-                "On that computer, keep the data folder and run “lms-desktop doctor”. Then rebuild it from "
-                "the Computers page or with “lms-desktop admin repair”."
-            ),
-        )
-        for peer in snapshot.machines
-        if peer.diverged_at and peer.active and peer.machine != snapshot.info.machine
     ]
 
 
@@ -175,22 +131,7 @@ def _check_versions(snapshot: NodeSnapshot) -> list[Finding]:
 
 def _check_membership(snapshot: NodeSnapshot) -> list[Finding]:
     if snapshot.info.machine is None:
-        is_joining = snapshot.status.role == "joining"
-        return [
-            Finding(
-                "school",
-                Health.NOTE,
-                _("This computer is joining a school.")
-                if is_joining
-                else _("This computer has not joined a school yet."),
-                _(
-                    "It will keep trying. Check that another school computer is on and that the "
-                    "provisioning file is valid."
-                )
-                if is_joining
-                else _("Join a school with a provisioning file, or create one."),
-            )
-        ]
+        return []
     epoch = snapshot.school.epoch if snapshot.school is not None else 0
     findings = [
         Finding(
@@ -208,19 +149,6 @@ def _check_membership(snapshot: NodeSnapshot) -> list[Finding]:
         )
     ]
     removed = snapshot.status.is_removed
-    if not snapshot.status.quorum and not snapshot.status.is_cut_off:  # That is reported as an alarm.
-        findings.append(
-            Finding(
-                "quorum",
-                Health.FAULT,
-                _("The school network cannot accept changes right now."),
-                snapshot.status.quorum_shortfall.message
-                if snapshot.status.quorum_shortfall
-                else _("Run this check again in a moment."),
-            )
-        )
-    elif snapshot.status.quorum:
-        findings.append(Finding("quorum", Health.OK, _("The school network is accepting changes.")))
     if snapshot.status.unsynced:
         n = snapshot.status.unsynced
         findings.append(
@@ -357,7 +285,10 @@ async def check_connectivity(link: NodeClient, snapshot: NodeSnapshot) -> list[F
                 ).format(n=len(online)),
             )
         )
-    offline = sorted(peer.name for peer in snapshot.machines if not peer.online and peer.active)
+    workstations = [
+        peer for peer in snapshot.machines if peer.active and not (peer.storage_node or peer.gpu_host)
+    ]
+    offline = sorted(peer.name for peer in workstations if not peer.online)
     if offline:
         findings.append(
             Finding(
@@ -462,81 +393,21 @@ def _local_drop_finding(count: int) -> Finding:
     )
 
 
-async def check_backup(link: NodeClient, *, is_required: bool = False) -> list[Finding]:
-    """Check that a recent, complete backup exists on a separate disk.
-
-    Args:
-        is_required: Never having set up backups is a fault, not just a reminder for a new school.
-    """
-    try:
-        state = await link.call(GetBackupState(), timeout_s=REQUEST_TIMEOUT_S)
-    except NodeRequestError:  # not a cluster member yet
-        return []
-    local_backup = state.completed
-    if not state.folder:
-        return [_check_backup_elsewhere(state, is_required=is_required)]
-    if local_backup is None:
-        message = str(state.error) or _("No backups yet.")
-        return [Finding("backup", Health.FAULT, message, _("Check the backup folder, then run a backup."))]
-    age = int(time.time() * 1000) - local_backup.created_ms
-    days = age // 86_400_000
-    text = ngettext("The last backup is {n} day old.", "The last backup is {n} days old.", days).format(
-        n=days
-    )
-    if state.failed_ms or age > OVERDUE_MS:
-        return [
-            Finding(
-                "backup",
-                Health.FAULT,
-                f"{text} {state.error}".strip(),
-                _("Check the backup folder, then run a backup."),
-            )
-        ]
-    if problem := await _backup_folder_problem(link):
-        return [Finding("backup", Health.FAULT, problem, _("Check the backup folder, then run a backup."))]
-    if state.divergent:
-        problem = _("The backup folder has records that the school lacks.")
-        return [Finding("backup", Health.FAULT, problem, _("Open Backups, and repair or discard them."))]
-    if local_backup.is_on_own_disk:
-        return [
-            Finding(
-                "backup",
-                Health.NOTE,
-                _("{text} It is on the same disk as the original data.").format(text=text),
-                _("A disk failure would destroy both. Connect the backup drive or choose another location."),
-            )
-        ]
-    if missing := local_backup.contents.missing:
-        missing_text = ngettext(
-            "{n} file is missing from it.", "{n} files are missing from it.", missing
-        ).format(n=missing)
-        fix = _("Back up on a storage computer that has the files, or ask their authors for copies.")
-        return [Finding("backup", Health.NOTE, f"{text} {missing_text}", fix)]
-    return [Finding("backup", Health.OK, text)]
-
-
-def _check_backup_elsewhere(state: BackupState, *, is_required: bool) -> Finding:
-    last = state.last
-    if last is not None and int(time.time() * 1000) - last.created_ms <= OVERDUE_MS:
-        return Finding("backup", Health.OK, _("Backups run on {machine}.").format(machine=last.machine))
-    fix = _("On one computer, choose a folder on the Backups page or run “lms-desktop admin backup”.")
-    if last is not None or state.elsewhere or is_required:
-        return Finding(
-            "backup", Health.FAULT, _("No computer has reported a backup in the last two days."), fix
-        )
-    return Finding("backup", Health.NOTE, _("Backups are not set up on this computer."), fix)
-
-
-async def _backup_folder_problem(link: NodeClient) -> str:
-    """Return why the backup folder has no usable backup, or "" if it has one.
+async def check_backup_folder(link: NodeClient, snapshot: NodeSnapshot) -> list[Finding]:
+    """Check that this machine's backup folder still has a usable backup, if one was made there.
 
     The node's status is not enough: it still names the last backup after the drive is removed or wiped.
     """
+    if snapshot.backups is None or not snapshot.backups.state.folder or not snapshot.backups.state.completed:
+        return []
+    fix = _("Check the backup folder, then run a backup.")
     try:
         backups = await link.call(ListBackups(), timeout_s=LIST_BACKUPS_TIMEOUT_S)
     except ClientError as error:
-        return str(error)
-    return _("The backup folder has no usable backup.") if all(backup.problem for backup in backups) else ""
+        return [Finding(LabArea.BACKUP, Health.FAULT, str(error), fix)]
+    if all(backup.problem for backup in backups):
+        return [Finding(LabArea.BACKUP, Health.FAULT, _("The backup folder has no usable backup."), fix)]
+    return []
 
 
 async def check_tutor(link: NodeClient) -> list[Finding]:

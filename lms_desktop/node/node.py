@@ -61,7 +61,7 @@ from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.node.transport.peer_transport import PeerTransport
 from lms_desktop.node.transport.sockets import Context
 from lms_desktop.protocol import local
-from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.alarms import EXPIRED_FILE_REASON, Alarm
 from lms_desktop.protocol.local import PROTOCOLS, ActiveAlarm, NodeStatus, StatusChanged
 from lms_desktop.protocol.peers import PeerObservation
 from lms_desktop.protocol.repair import RepairRequest
@@ -451,6 +451,10 @@ class Node:
             frozen.reject_guest_file(provisioning)
         may_rejoin = self.lifecycle.state.is_excluded or self._member is not None
         if may_rejoin and provisioning.cluster_id == self.cluster_id:
+            if 0 < provisioning.expires < self._clock.utc_ms():  # It would leave, and be unable to return.
+                raise NodeError(
+                    translatable(EXPIRED_FILE_REASON), hint=translatable("Use a new provisioning file.")
+                )
             self._rejoin(request.file)
             return
         self.lifecycle.transition_to(MachineState.JOINING)  # Raises before anything is written.
@@ -475,6 +479,7 @@ class Node:
         self.lifecycle.transition_to(MachineState.JOINING)
         if self._join_task is not None:
             self._join_task.cancel()
+        self._join_alarms = ()
         self._join_task = self._loop.create_task(self._join(candidates, guest))
 
     async def _enrol(self, candidates: Sequence[JoinCredentials]) -> ClusterInfo:

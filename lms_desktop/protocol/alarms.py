@@ -36,6 +36,8 @@ REJOIN_REMEDY: Final = N_(
     "Add this computer to the school again with a new provisioning file (lms-desktop admin join FILE). Its "
     "current data will be archived."
 )
+EXPIRED_FILE_REASON: Final = N_("The provisioning file has expired, or this computer's clock is wrong.")
+"""A `reason` of the `JOINING` alarm, after which it is pointless to wait."""
 
 
 class _AlarmSpec(NamedTuple):

@@ -53,6 +53,8 @@ MAX_REPLY_BYTES: Final = MAX_MESSAGE_BYTES - 4
 """The total size of the replies in a frame, leaving space for the version byte and array header."""
 ALL_CHANGE_FLAGS: Final = (1 << 63) - 1
 """The `Changed.flags` value that invalidates everything."""
+BACKUP_OVERDUE_MS: Final = 2 * 86_400_000
+"""The age at which the latest backup is overdue."""
 
 Machines = Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
 Chunks = Annotated[tuple[Hash, ...], Meta(max_length=1 << 16)]

@@ -36,8 +36,6 @@ from lms_desktop.school.import_history import ImportHistory
 from lms_desktop.school.quizzes.bank import QuizDraft, RevealedQuestions
 from lms_desktop.school.records import RecordContent
 from lms_desktop.system import filesystem
-from tests.e2e.conftest import classroom as classroom
-from tests.e2e.conftest import lab as lab
 from tests.e2e.lab import COURSE, Classroom
 from tests.support.async_tests import async_test
 from tests.support.courses.attendance import mark_lesson
@@ -70,22 +68,6 @@ for line in sys.argv[1:]:
     assert main(line.split()) == 0, line
 assert not [name for name in sys.modules if name.startswith(("PySide6", "shiboken6", "qasync"))]
 """
-
-
-@pytest.fixture
-def shell(
-    request: pytest.FixtureRequest,
-    tmp_path: Path,
-    monkeypatch: pytest.MonkeyPatch,
-    capsys: pytest.CaptureFixture[str],
-) -> Shell:
-    room: Classroom = request.getfixturevalue(getattr(request, "param", "classroom"))
-    monkeypatch.setenv("LMS_DESKTOP_DATA", str(room.school.nodes[0].data))
-    monkeypatch.setenv("LMS_DESKTOP_USER_DATA", str(tmp_path / "user"))
-    monkeypatch.setenv("LANGUAGE", "en")
-    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[2]), prepend=os.pathsep)
-    monkeypatch.chdir(tmp_path)
-    return Shell(room, capsys)
 
 
 def run_python(script: str, *arguments: str, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:

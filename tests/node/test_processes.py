@@ -241,7 +241,7 @@ def test_divergent_node_stops_applying_until_rebuilt(three_nodes: ProcessCluster
     assert len(report["others"]) == 2, "the report includes the state of both other voters"
     leader = three_nodes.leader()
     (finding,) = until(lambda: [item for item in run_checks(leader.data) if item.area == "divergence"])
-    assert f"The data on {machine.name} differs" in finding.what
+    assert f"The records on {machine.name} differ" in finding.what
     assert "admin repair" in finding.fix
     leader.kill()  # The divergent node still votes, but only the third can lead.
     (third,) = (item for item in three_nodes.machines if item not in (leader, machine))

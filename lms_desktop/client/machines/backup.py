@@ -11,7 +11,8 @@ from lms_desktop.backup.errors import BackupError
 from lms_desktop.backup.format import BackupHeader
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.formatting import format_datetime, now_ms
-from lms_desktop.client.machines.machines import DAY_MS
+from lms_desktop.client.machines.diagnostics import Health
+from lms_desktop.client.machines.lab_health import LabBackups, assess_backups
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import (
@@ -36,24 +37,12 @@ LIST_TIMEOUT_S: Final = 60.0
 
 
 def format_backup_warning(state: BackupState) -> str:
-    """Return a warning if backups are missing, overdue or failing, and otherwise ""."""
-    if state.failed_ms:
-        return _("The last backup failed. {reason}").format(reason=state.error)
+    """Return what is wrong with the backups if it is time to remind the user, and otherwise ""."""
     has_only_own_disk = state.last is None and state.completed is not None and state.completed.is_on_own_disk
-    if not (state.overdue or has_only_own_disk):
+    if not (state.failed_ms or state.overdue or has_only_own_disk):
         return ""
-    if state.last is None:
-        return _(
-            "Make a backup on another drive. A fire or theft in this lab could destroy the school's data."
-        )
-    days = (time.time_ns() // 1_000_000 - state.last.created_ms) // DAY_MS
-    return ngettext(
-        "The latest backup, made by {machine}, is {n} day old. Back up to a USB stick, or check that "
-        "computer.",
-        "The latest backup, made by {machine}, is {n} days old. Back up to a USB stick, or check that "
-        "computer.",
-        days,
-    ).format(n=days, machine=state.last.machine)
+    latest = assess_backups(LabBackups(state, now_ms()))[0]
+    return "" if latest.state is Health.OK else latest.what
 
 
 async def load_kit_warning(session: Session, state: BackupState) -> str:

@@ -1,21 +1,54 @@
-"""Decide the one sentence that says whether the school can keep syncing.
+"""Judge the lab's health: one sentence about syncing, and a finding for each problem.
 
-`assess_lab` is pure, so that the dashboard, the Computers page, the demo and diagnostics all agree.
+`assess_lab` is pure, so that the dashboard, the Computers page, the demo, `doctor` and the metrics all agree.
+An error is something that IT should act on. Workstations are switched on and off all day, so one that is off
+is never reported.
 """
 
-from collections.abc import Sequence
-from dataclasses import dataclass
-from enum import Enum, auto
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, replace
+from enum import Enum, StrEnum, auto
 
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.machines.diagnostics import Finding, Health
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.alarms import Alarm
-from lms_desktop.protocol.local import MachineInfo, NodeStatus, QuorumShortfall
+from lms_desktop.protocol.local import (
+    BACKUP_OVERDUE_MS,
+    ActiveAlarm,
+    BackupState,
+    MachineInfo,
+    NodeStatus,
+    QuorumShortfall,
+)
+from lms_desktop.school.deadlines import DAY
 
 VOTER_ROLES = ("leader", "voter")
 SAFE_STORAGE_NODES = 3
 MAX_NAMES = 3
+MAX_NAMES_IN_FINDING = 30
 FILE_ALARMS = frozenset((Alarm.BLOB_STORE_FULL, Alarm.BLOB_STORE_DAMAGED, Alarm.BLOBS_MISSING))
+SPACE_ALARMS = frozenset((Alarm.DISK_LOW, Alarm.BLOB_STORE_FULL))
+LOST_FILE_ALARMS = frozenset((Alarm.BLOBS_MISSING, Alarm.BLOB_STORE_DAMAGED, Alarm.BACKUP_DAMAGED))
+_RESTATED_ALARMS = frozenset((Alarm.JOINING, Alarm.DISK_LOW, Alarm.BACKUP_OVERDUE, Alarm.SNAPSHOTS_LARGE))
+"""Alarms of the observing node to which another finding leaves nothing to add."""
+
+
+class LabArea(StrEnum):
+    """What a finding is about. Users' scripts and alert rules depend on the values.
+
+    The finding about an alarm of the observing node has the alarm's name instead.
+    """
+
+    SCHOOL = "school"
+    QUORUM = "quorum"
+    STORAGE_COMPUTER = "storage_computer"
+    GPU_HOST = "gpu_host"
+    DIVERGENCE = "divergence"
+    DISK = "disk"
+    FILES = "files"
+    SNAPSHOTS = "snapshots_large"
+    BACKUP = "backup"
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,6 +60,8 @@ class LabComputer:
         is_joining: It is a storage node that does not vote, and has yet to copy every file.
         needs_repair: Its records are damaged, have diverged or were rolled back.
         lacks_files: It has no room for more files, or some of its files are missing or damaged.
+        has_diverged: Its records differ from the observing node's.
+        alarms: Those that it last reported to the other computers.
     """
 
     name: str
@@ -38,6 +73,21 @@ class LabComputer:
     is_joining: bool = False
     needs_repair: bool = False
     lacks_files: bool = False
+    has_diverged: bool = False
+    alarms: frozenset[Alarm] = frozenset()
+
+
+@dataclass(frozen=True, slots=True)
+class LabBackups:
+    """The backups that a node knows of at `now_ms` (Unix ms).
+
+    Attributes:
+        are_required: Never having set them up is an error, not just a reminder for a new school.
+    """
+
+    state: BackupState
+    now_ms: int
+    are_required: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,10 +95,14 @@ class Lab:
     """The cluster as one node sees it.
 
     Attributes:
+        computers: Empty until the observing node has joined a school and received its first records.
         has_quorum: A leader can commit entries.
         is_cut_off: The observing node no longer follows the school, so its view may be out of date.
         needs_repair: Turning computers on would not help, because the voters disagree or were rolled back.
         shortfall: Set once the observing node has been without a leader for longer than an election takes.
+        is_joining: The observing node has no records yet, and is trying to get them.
+        alarms: The observing node's own alarms.
+        backups: None if they were not loaded, and so are not judged.
     """
 
     computers: tuple[LabComputer, ...]
@@ -56,17 +110,21 @@ class Lab:
     is_cut_off: bool = False
     needs_repair: bool = False
     shortfall: QuorumShortfall | None = None
+    is_joining: bool = False
+    alarms: tuple[ActiveAlarm, ...] = ()
+    backups: LabBackups | None = None
 
 
 class LabState(Enum):
     """The conditions that `assess_lab` tells apart, most serious first."""
 
+    NOT_JOINED = auto()
     NEEDS_REPAIR = auto()
     CUT_OFF = auto()
     STOPPED = auto()
     ELECTING = auto()
     AT_RISK = auto()  # A storage node is out, and the next failure would lose the quorum.
-    DEGRADED = auto()  # A computer is out, but the quorum would survive another failure.
+    DEGRADED = auto()  # A GPU host is out, or a storage node without which there is still a reserve.
     SINGLE_COMPUTER = auto()
     NO_REDUNDANCY = auto()  # Every storage node works, but there are too few voters to survive a failure.
     HEALTHY = auto()
@@ -78,20 +136,37 @@ class LabHealth:
 
     Attributes:
         advice: What follows from `headline`, or what to do. It may be empty.
+        findings: Every problem, and whether syncing and backups work.
     """
 
     state: LabState
     headline: str
     advice: str = ""
+    findings: tuple[Finding, ...] = ()
 
     @property
     def sentence(self) -> str:
         """The headline followed by the advice."""
         return f"{self.headline} {self.advice}".strip()
 
+    def warning(self, *areas: LabArea) -> str:
+        """Return the problems in these areas and their remedies as one paragraph, or ""."""
+        problems = [row for row in self.findings if row.area in areas and row.state is not Health.OK]
+        return " ".join(f"{row.what} {row.fix}".strip() for row in problems)
 
-def observe_lab(machines: Sequence[MachineInfo], status: NodeStatus) -> Lab:
-    """Summarise a node's list of machines and its own status. Removed machines are left out."""
+
+def observe_lab(
+    machines: Sequence[MachineInfo],
+    status: NodeStatus,
+    *,
+    backups: LabBackups | None = None,
+    low_on_space: Collection[int] = (),
+) -> Lab:
+    """Summarise a node's list of machines and its own status. Removed machines are left out.
+
+    Args:
+        low_on_space: IDs of machines to report as almost full before they raise that alarm themselves.
+    """
     computers = tuple(
         LabComputer(
             row.name,
@@ -103,6 +178,10 @@ def observe_lab(machines: Sequence[MachineInfo], status: NodeStatus) -> Lab:
             is_joining=row.storage_node and row.role not in VOTER_ROLES and not row.has_all_files,
             needs_repair=row.rolled_back or row.is_damaged or bool(row.diverged_at),
             lacks_files=not FILE_ALARMS.isdisjoint(row.storage_alarms),
+            has_diverged=bool(row.diverged_at) and not row.is_local,
+            alarms=frozenset(row.storage_alarms).union(
+                [Alarm.DISK_LOW] if row.machine in low_on_space else []
+            ),
         )
         for row in sorted(machines, key=lambda row: row.name.casefold())
         if row.active
@@ -115,14 +194,30 @@ def observe_lab(machines: Sequence[MachineInfo], status: NodeStatus) -> Lab:
         is_cut_off=status.is_cut_off or status.is_left_out or Alarm.DISK_FULL in alarms,
         needs_repair=status.majority_rollback is not None or is_split,
         shortfall=status.quorum_shortfall,
+        is_joining=not machines and status.role in ("joining", "learner"),
+        alarms=status.visible_alarms,
+        backups=backups,
     )
 
 
 def assess_lab(lab: Lab) -> LabHealth:
-    """Return whether the school is syncing, and how many more failures it would survive.
+    """Return whether the school is syncing, how many more failures it would survive, and every problem."""
+    if not lab.computers and not lab.is_cut_off:
+        join = _assess_join(lab)
+        return LabHealth(LabState.NOT_JOINED, join.what, join.fix, (join, *_assess_alarms(lab)))
+    verdict = _assess_syncing(lab)
+    findings = (
+        *_assess_quorum(lab, verdict),
+        *_assess_alarms(lab),
+        *_assess_outages(lab),
+        *_assess_divergence(lab),
+        *_assess_disks(lab),
+        *(assess_backups(lab.backups) if lab.backups else ()),
+    )
+    return replace(verdict, findings=findings)
 
-    Only storage nodes count. Workstations are switched on and off all day.
-    """
+
+def _assess_syncing(lab: Lab) -> LabHealth:
     if lab.needs_repair:
         return LabHealth(
             LabState.NEEDS_REPAIR,
@@ -181,6 +276,9 @@ def _assess_running(lab: Lab, spare: int) -> LabHealth:
         state = LabState.DEGRADED if spare > 0 else LabState.AT_RISK
         names = summarize_names(incomplete, shown=MAX_NAMES)
         return LabHealth(state, _("Files are missing or cannot be stored on {names}.").format(names=names))
+    if off := [computer.name for computer in lab.computers if computer.is_gpu_host and not computer.is_on]:
+        headline = _("Running without {names}.").format(names=summarize_names(off, shown=MAX_NAMES))
+        return LabHealth(LabState.DEGRADED, headline, _("The tutor may only quote the course materials."))
     headline = _("The school is running.")
     if spare > 0:
         advice = ngettext(
@@ -196,3 +294,181 @@ def _assess_running(lab: Lab, spare: int) -> LabHealth:
 
 def _repair_advice(names: Sequence[str]) -> str:
     return _("Use “Repair the school” on {names}.").format(names=summarize_names(names, shown=MAX_NAMES))
+
+
+def _assess_join(lab: Lab) -> Finding:
+    """Tell a join that is progressing from one that has failed at least once."""
+    advice = _(
+        "It will keep trying. Check that another school computer is on, that firewalls allow both ports "
+        "and that the provisioning file is valid."
+    )
+    for active in lab.alarms:
+        if active.alarm is Alarm.JOINING:
+            return Finding(LabArea.SCHOOL, Health.FAULT, active.message, advice)
+    if lab.shortfall is not None:
+        text = _("This computer was admitted to the school, but receives no records.")
+        return Finding(LabArea.SCHOOL, Health.FAULT, text, advice)
+    if lab.is_joining:
+        return Finding(
+            LabArea.SCHOOL, Health.NOTE, _("This computer is joining a school."), _("Leave it on.")
+        )
+    advice = _("Join a school with a provisioning file, or create one.")
+    return Finding(LabArea.SCHOOL, Health.NOTE, _("This computer has not joined a school yet."), advice)
+
+
+def _assess_quorum(lab: Lab, verdict: LabHealth) -> list[Finding]:
+    match verdict.state:
+        case LabState.CUT_OFF:  # An alarm says why, and the school itself may be healthy.
+            return []
+        case LabState.ELECTING if lab.shortfall is None:
+            return [Finding(LabArea.QUORUM, Health.NOTE, verdict.headline, _("Check again in a moment."))]
+        case LabState.NEEDS_REPAIR | LabState.STOPPED | LabState.ELECTING:
+            return [Finding(LabArea.QUORUM, Health.FAULT, verdict.headline, verdict.advice)]
+    return [Finding(LabArea.QUORUM, Health.OK, verdict.sentence)]
+
+
+def _assess_alarms(lab: Lab) -> list[Finding]:
+    return [
+        Finding(
+            active.alarm.value,
+            Health.NOTE if active.alarm.self_healing else Health.FAULT,
+            active.message,
+            active.remedy,
+        )
+        for active in lab.alarms
+        if active.alarm not in _RESTATED_ALARMS
+    ]
+
+
+def _assess_outages(lab: Lab) -> list[Finding]:
+    """Report the computers that should be working at all times, and are not."""
+    if lab.is_cut_off:
+        return []
+    storage = [row for row in lab.computers if row.is_storage]
+    advice = _("Turn it on, or replace it. If it is on, run: lms-desktop doctor NAME")
+    return [
+        *_error_about(
+            [row for row in storage if not row.is_on],
+            LabArea.STORAGE_COMPUTER,
+            _("A storage computer is offline: {names}."),
+            advice,
+        ),
+        *_error_about(
+            [row for row in storage if row.needs_repair and not (row.has_diverged or lab.needs_repair)],
+            LabArea.STORAGE_COMPUTER,
+            _("A storage computer needs a repair: {names}."),
+            _("Use “Repair the school” there."),
+        ),
+        *_error_about(
+            [row for row in lab.computers if row.is_gpu_host and not row.is_on],
+            LabArea.GPU_HOST,
+            _("A GPU host is offline: {names}."),
+            advice,
+        ),
+    ]
+
+
+def _assess_divergence(lab: Lab) -> list[Finding]:
+    if any(active.alarm is Alarm.MAJORITY_ROLLBACK for active in lab.alarms):
+        return []  # The computer that differs is the one with the right records.
+    return _error_about(
+        [row for row in lab.computers if row.has_diverged],
+        LabArea.DIVERGENCE,
+        _("The records on {names} differ from the other computers."),
+        _(
+            "Do not delete the data folder. Choose Repair the school (lms-desktop admin repair) on that "
+            "computer."
+        ),
+    )
+
+
+def _assess_disks(lab: Lab) -> list[Finding]:
+    # A workstation cannot withdraw an alarm while it is off.
+    computers = [row for row in lab.computers if row.is_on or row.is_storage]
+    findings = [
+        *_error_about(
+            [row for row in computers if row.alarms & SPACE_ALARMS],
+            LabArea.DISK,
+            _("Storage is almost full on {names}."),
+            _(
+                "Free up disk space or raise the storage quota, or new submissions may fail. A finished "
+                "year's files can be archived on the Computers page."
+            ),
+        ),
+        *_error_about(
+            [row for row in computers if row.alarms & LOST_FILE_ALARMS],
+            LabArea.FILES,
+            _("Some files are missing or damaged on {names}."),
+            _("Use “Repair the school” there."),
+        ),
+    ]
+    alarm = Alarm.SNAPSHOTS_LARGE
+    if any(alarm in row.alarms for row in computers):
+        findings.append(Finding(LabArea.SNAPSHOTS, Health.NOTE, _(alarm.message), _(alarm.remedy)))
+    return findings
+
+
+def _error_about(computers: Sequence[LabComputer], area: LabArea, text: str, fix: str) -> list[Finding]:
+    """Return one error whose `text` has the computers' `{names}`, or nothing if there are no computers."""
+    if not computers:
+        return []
+    names = summarize_names([row.name for row in computers], shown=MAX_NAMES_IN_FINDING)
+    return [Finding(area, Health.FAULT, text.format(names=names), fix)]
+
+
+def assess_backups(backups: LabBackups) -> list[Finding]:
+    """Return `assess_lab`'s findings about backups. The first says whether there is a recent one."""
+    state = backups.state
+    findings = [_assess_latest_backup(backups)]
+    if state.divergent:
+        text = _("The backup folder has records that the school lacks.")
+        advice = _("Open Backups, and repair or discard them.")
+        findings.append(Finding(LabArea.BACKUP, Health.FAULT, text, advice))
+    if state.folder and state.completed is not None and (missing := state.completed.contents.missing):
+        text = ngettext(
+            "{n} file is missing from the backup.", "{n} files are missing from the backup.", missing
+        )
+        advice = _("Back up on a storage computer that has the files, or ask their authors for copies.")
+        findings.append(Finding(LabArea.BACKUP, Health.NOTE, text.format(n=missing), advice))
+    return findings
+
+
+def _assess_latest_backup(backups: LabBackups) -> Finding:
+    state = backups.state
+    check_folder = _("Check the backup folder, then run a backup.")
+    if state.failed_ms:
+        text = _("The last backup failed. {reason}").format(reason=state.error)
+        return Finding(LabArea.BACKUP, Health.FAULT, text, check_folder)
+    if state.last is not None and backups.now_ms - state.last.created_ms > BACKUP_OVERDUE_MS:
+        days = (backups.now_ms - state.last.created_ms) // DAY
+        text = ngettext(
+            "The latest backup, made by {machine}, is {n} day old. Back up to a USB stick, or check that "
+            "computer.",
+            "The latest backup, made by {machine}, is {n} days old. Back up to a USB stick, or check that "
+            "computer.",
+            days,
+        )
+        return Finding(LabArea.BACKUP, Health.FAULT, text.format(n=days, machine=state.last.machine))
+    if state.folder and state.completed is not None:
+        age_ms = backups.now_ms - state.completed.created_ms
+        days = age_ms // DAY
+        text = ngettext("The last backup is {n} day old.", "The last backup is {n} days old.", days)
+        if age_ms > BACKUP_OVERDUE_MS:
+            return Finding(LabArea.BACKUP, Health.FAULT, text.format(n=days), check_folder)
+        if not state.completed.is_on_own_disk:
+            return Finding(LabArea.BACKUP, Health.OK, text.format(n=days))
+    if state.last is not None:
+        text = _("Backups run on {machine}.").format(machine=state.last.machine)
+        return Finding(LabArea.BACKUP, Health.OK, text)
+    return _assess_missing_backup(backups)
+
+
+def _assess_missing_backup(backups: LabBackups) -> Finding:
+    """Judge a school that has no backup on another drive."""
+    state = backups.state
+    advice = _("On one computer, choose a folder on the Backups page or run “lms-desktop admin backup”.")
+    if not state.folder and (state.elsewhere or backups.are_required):
+        text = _("No computer has reported a backup in the last two days.")
+        return Finding(LabArea.BACKUP, Health.FAULT, text, advice)
+    text = _("Make a backup on another drive. A fire or theft in this lab could destroy the school's data.")
+    return Finding(LabArea.BACKUP, Health.NOTE, text, advice)

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import time
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -11,16 +11,24 @@ from lms_desktop.client.connection.link import Link
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, NodeUnreachableError
 from lms_desktop.client.files import printouts
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.machines.lab_health import VOTER_ROLES, Lab, observe_lab
+from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.machines.lab_health import (
+    VOTER_ROLES,
+    Lab,
+    LabArea,
+    LabBackups,
+    assess_lab,
+    observe_lab,
+)
 from lms_desktop.client.machines.updates import UpdateProgress, load_update_progress
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.config import MAX_SEEDS, Provisioning, Seed
 from lms_desktop.i18n import N_, _, format_short_date, ngettext
-from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import EARLIEST_PLAUSIBLE_MS
 from lms_desktop.protocol.local import (
     AskTutor,
     DismissMissingFiles,
+    GetBackupState,
     GetEntry,
     ListMachines,
     ListStorageSpace,
@@ -52,6 +60,7 @@ from lms_desktop.school.machines.machines import (
     list_replaced_machines,
     list_tokens,
 )
+from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.keyring import derive_join_keys, generate_join_token
 from lms_desktop.trust.primitives import random_bytes
@@ -95,18 +104,15 @@ class MachinesOverview:
     replaced: tuple[MachineIdentityRow, ...] = ()
 
     @property
-    def snapshot_warning(self) -> str:
-        """A warning, with its remedy, that the snapshots from which guests start are too large, or ""."""
-        alarm = Alarm.SNAPSHOTS_LARGE
-        if not any(alarm in row.storage_alarms for row in self.members):
-            return ""
-        return f"{_(alarm.message)} {_(alarm.remedy)}"
+    def old_entries(self) -> tuple[MachineIdentityRow, ...]:
+        """The replaced members that are off: what re-imaging a computer leaves behind."""
+        running = {row.machine for row in self.members if row.online or row.rolled_back}
+        return tuple(row for row in self.replaced if row.machine not in running)
 
     @property
     def replacement_warning(self) -> str:
         """Names the computers that lost their data folder. Empty once their old entries are removed."""
-        online = {row.machine for row in self.members if row.online}
-        names = sorted({row.name for row in self.replaced if row.machine not in online})
+        names = sorted({row.name for row in self.old_entries})
         if not names:
             return ""
         return _(
@@ -188,6 +194,16 @@ async def load_lab(session: Session) -> Lab:
     return observe_lab(machines, await session.status())
 
 
+async def load_lab_backups(link: Link) -> LabBackups | None:
+    """Return what `assess_lab` needs to judge the backups, or None if the node has no school yet."""
+    try:
+        state = await link.call(GetBackupState())
+        access = await link.query(get_access_settings)
+    except NodeRequestError:
+        return None
+    return LabBackups(state, now_ms(), are_required=any(row.gateway_enabled for row in access))
+
+
 async def find_awaited_storage_node(session: Session) -> str:
     """Return the name of a storage node that must be turned on before received work is durable, or ""."""
     try:
@@ -217,29 +233,11 @@ async def load_space_warning(session: Session) -> str:
     """Return a warning about machines that lack space or files, or "". As slow as `load_free_space`."""
     low = {machine for machine, free in (await load_free_space(session)).items() if free < LOW_STORAGE_BYTES}
     try:
-        return format_storage_warning((await session.link.call(ListMachines())).machines, low)
+        machines = (await session.link.call(ListMachines())).machines
+        lab = observe_lab(machines, await session.status(), low_on_space=low)
     except (NodeUnreachableError, NodeRequestError):
         return ""
-
-
-def format_storage_warning(machines: Sequence[MachineInfo], low: Collection[int] = ()) -> str:
-    """Return a warning that names the machines with storage alarms and those `low` on space, or ""."""
-
-    def names(*alarms: Alarm, also: Collection[int] = ()) -> str:
-        return ", ".join(
-            row.name for row in machines if row.machine in also or set(alarms) & set(row.storage_alarms)
-        )
-
-    warnings = {
-        _(
-            "Storage is almost full on {names}. Free up disk space or raise the storage quota, "
-            "or new submissions may fail. A finished year's files can be archived on the Computers page."
-        ): names(Alarm.DISK_LOW, Alarm.BLOB_STORE_FULL, also=low),
-        _("Some files are missing or damaged on {names}. Use “Repair the school” there."): names(
-            Alarm.BLOBS_MISSING, Alarm.BLOB_STORE_DAMAGED, Alarm.BACKUP_DAMAGED
-        ),
-    }
-    return " ".join(text.format(names=listed) for text, listed in warnings.items() if listed)
+    return assess_lab(lab).warning(LabArea.DISK, LabArea.FILES)
 
 
 async def dismiss_missing_files(session: Session) -> None:
@@ -268,11 +266,12 @@ def format_guest_warning(tokens: Sequence[TokenRow], now: int, zone: str) -> str
     return " ".join([*warnings, advice]) if warnings else ""
 
 
-def has_quorum_without(overview: MachinesOverview, machine: MachineInfo) -> bool:
-    """Return whether a majority of voters is online without this machine. True for a non-voter."""
+def has_quorum_without(overview: MachinesOverview, *machines: MachineInfo) -> bool:
+    """Return whether a majority of voters is online without these machines. True if none of them votes."""
+    leaving = {row.machine for row in machines if row.role in VOTER_ROLES}
     voters = [row for row in overview.machines if row.role in VOTER_ROLES]
-    remaining = sum(row.online and row.machine != machine.machine for row in voters)
-    return machine.role not in VOTER_ROLES or remaining > len(voters) // 2
+    remaining = sum(row.online and row.machine not in leaving for row in voters)
+    return not leaving or remaining > len(voters) // 2
 
 
 async def create_provisioning_file(
@@ -324,6 +323,29 @@ async def create_provisioning_file(
         voter_pin=await _pin_voters(session) if guests else b"",
     )
     return await asyncio.to_thread(printouts.write_file, destination, file.to_json())
+
+
+async def is_provisioning_file_usable(
+    session: Session, file: Provisioning, *, uses: int, until_ms: int, label: str = ""
+) -> bool:
+    """Return whether a file admits `uses` more computers to this school until `until_ms` (Unix ms).
+
+    It does not if it names a computer that has been removed, or has another `label` than one that is given.
+    """
+    if file.cluster_id != session.cluster_id or file.expires < until_ms:
+        return False
+    members = {row.curve_public for row in await session.query(list_machines) if row.active}
+    if any(seed.curve_public not in members for seed in file.seeds):
+        return False
+    if file.guest and file.voter_pin != await _pin_voters(session):
+        return False
+    # Queries do not return a token's key, but its expiry is exact to the millisecond.
+    return any(
+        row.expires == file.expires
+        and (row.uses is None or row.uses - row.used >= uses)
+        and label in ("", row.label)
+        for row in await list_provisioning_tokens(session)
+    )
 
 
 async def list_voters(session: Session) -> Sequence[int]:
@@ -379,29 +401,50 @@ async def set_gpu_host(session: Session, *, machine: int, enabled: bool) -> Writ
     return await session.send(MachineUpdate(machine, None, None, enabled, False), label=_("GPU host changed"))
 
 
+def require_storage_without(overview: MachinesOverview, machines: Sequence[MachineInfo]) -> None:
+    """Raise `InvalidInputError` if these machines include every storage node."""
+    leaving = {row.machine for row in machines}
+    storage = {row.machine for row in overview.members if row.storage_node}
+    if storage and storage <= leaving:
+        raise InvalidInputError(Outcome.LAST_STORAGE_NODE.message)
+
+
+def require_removable(overview: MachinesOverview, machines: Sequence[MachineInfo]) -> None:
+    """Check that the school can do without all of these machines at once.
+
+    Raises:
+        InvalidInputError: No storage node would be left.
+        NodeRequestError: The removal would lose quorum, or entries that most voters no longer have.
+    """
+    require_storage_without(overview, machines)
+    for machine in machines:
+        if _holds_lost_entries(machine, overview):
+            raise NodeRequestError(
+                "majority_rollback",
+                _("{name} has records that most other storage computers have lost.").format(
+                    name=machine.name
+                ),
+                hint=_("Recover the school from that computer first."),
+            )
+    if overview.status.quorum and not has_quorum_without(overview, *machines):
+        raise NodeRequestError(
+            "needed",
+            _("Without {name}, too few storage computers would be online to save changes.").format(
+                name=", ".join(row.name for row in machines if row.role in VOTER_ROLES)
+            ),
+            hint=_("Stop using it for storage, wait until it is listed as a workstation, then remove it."),
+        )
+
+
 async def remove_machine(session: Session, *, machine: int) -> WriteResult:
     """Remove a machine from the cluster permanently. It can only return by joining again.
 
     Raises:
-        NodeRequestError: The removal would lose quorum, or entries that most voters no longer have.
+        ClientError: See `require_removable`.
         CommandRejectedError: The cluster rejected the command.
     """
     overview = await load_overview(session, include_tutors=False)
-    target = next((row for row in overview.machines if row.machine == machine), None)
-    if target is not None and _holds_lost_entries(target, overview):
-        raise NodeRequestError(
-            "majority_rollback",
-            _("{name} has records that most other storage computers have lost.").format(name=target.name),
-            hint=_("Recover the school from that computer first."),
-        )
-    if target is not None and overview.status.quorum and not has_quorum_without(overview, target):
-        raise NodeRequestError(
-            "needed",
-            _("Without {name}, too few storage computers would be online to save changes.").format(
-                name=target.name
-            ),
-            hint=_("Stop using it for storage, wait until it is listed as a workstation, then remove it."),
-        )
+    require_removable(overview, [row for row in overview.machines if row.machine == machine])
     return await session.send(MachineUpdate(machine, None, None, None, True), label=_("Computer removed"))
 
 

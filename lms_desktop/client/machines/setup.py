@@ -15,8 +15,10 @@ from lms_desktop.client.people.names import clean_name, sort_name
 from lms_desktop.client.people.recovery_kit import build_kit_text, build_registration
 from lms_desktop.client.session import CommandRef, Person, Role, School, Session, sign_command
 from lms_desktop.config import ConfigError, Provisioning
+from lms_desktop.errors import translatable
 from lms_desktop.i18n import _
-from lms_desktop.protocol.local import CreateSchool, GetIdentity, GetStatus, JoinSchool
+from lms_desktop.protocol.alarms import EXPIRED_FILE_REASON
+from lms_desktop.protocol.local import CreateSchool, GetIdentity, GetStatus, JoinSchool, NodeStatus
 from lms_desktop.school import deadlines
 from lms_desktop.school.machines.lifecycle import SchoolEdit, get_school
 from lms_desktop.school.people.people import PersonRename, WrappedKeysSet
@@ -179,7 +181,7 @@ async def join_school(link: NodeClient, *, provisioning: Path, timeout_s: float 
     """Join a school with a provisioning file, and wait until this machine has the ledger.
 
     Raises:
-        InvalidFileError: The file is unreadable or malformed.
+        InvalidFileError: The file is unreadable, malformed or expired.
         NodeRequestError: The cluster rejected the machine, or did not admit it within `timeout_s`.
     """
     try:
@@ -195,6 +197,10 @@ async def join_school(link: NodeClient, *, provisioning: Path, timeout_s: float 
         status = await get_setup_status(link)
         if status.stage is SetupStage.READY:
             return status
+        if _has_file_expired(await link.call(GetStatus())):
+            raise InvalidFileError(
+                _(EXPIRED_FILE_REASON), location=provisioning.name, hint=_("Use a new provisioning file.")
+            )
         if time.monotonic() > deadline:
             raise NodeRequestError(
                 "not_joined",
@@ -205,6 +211,11 @@ async def join_school(link: NodeClient, *, provisioning: Path, timeout_s: float 
                 ),
             )
         await asyncio.sleep(_POLL_INTERVAL_S)
+
+
+def _has_file_expired(status: NodeStatus) -> bool:
+    """Only the node can tell, by trying: a computer whose clock is ahead can join with a valid file."""
+    return any(("reason", translatable(EXPIRED_FILE_REASON)) in active.values for active in status.alarms)
 
 
 def is_end_of_key(typed: str, kit: printouts.RecoveryKitText, *, groups: int) -> bool:

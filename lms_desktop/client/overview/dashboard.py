@@ -18,7 +18,7 @@ from lms_desktop.client.machines.backup import (
     get_backup_state,
     load_kit_warning,
 )
-from lms_desktop.client.machines.lab_health import Lab
+from lms_desktop.client.machines.lab_health import Lab, LabArea, assess_lab
 from lms_desktop.client.machines.machines import load_overview
 from lms_desktop.client.messages.threads import ThreadSummary, list_unanswered_threads, load_counts
 from lms_desktop.client.people.access import needs_restore_notice
@@ -215,7 +215,7 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
     administrators = len({row.person for row in keys if not row.is_locked_out})
     warnings = (
         cluster.guest_warning,
-        cluster.snapshot_warning,
+        assess_lab(cluster.lab).warning(LabArea.DIVERGENCE, LabArea.SNAPSHOTS),
         cluster.replacement_warning,
         cluster.storage_notice,
     )

@@ -13,11 +13,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final
 
-from lms_desktop.node.backup.plan import OVERDUE_MS
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.peer_transport import PeerTransport, Sender
-from lms_desktop.protocol.local import SchoolBackup
+from lms_desktop.protocol.local import BACKUP_OVERDUE_MS, SchoolBackup
 from lms_desktop.protocol.peers import BackupRecord, CompareBackups
 from lms_desktop.school.machines.machines import storage_node_ids
 from lms_desktop.system import filesystem
@@ -115,7 +114,7 @@ class LastBackupTracker:
         """
         if self.latest.ms:
             now = self._now_ms()
-            return now - self.latest.ms > OVERDUE_MS and now - self._started_ms > STARTUP_GRACE_MS
+            return now - self.latest.ms > BACKUP_OVERDUE_MS and now - self._started_ms > STARTUP_GRACE_MS
         return self._machine == min(self._storage_nodes(), default=0)
 
     def _storage_nodes(self) -> set[int]:

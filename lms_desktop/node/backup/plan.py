@@ -9,7 +9,7 @@ import msgspec
 from msgspec import Meta
 
 from lms_desktop.errors import Text
-from lms_desktop.protocol.local import CompletedBackup
+from lms_desktop.protocol.local import BACKUP_OVERDUE_MS, CompletedBackup
 from lms_desktop.system import filesystem
 
 FILE: Final = "backup.json"
@@ -18,7 +18,6 @@ VALID_KEEP_COUNTS: Final = range(1, 366)
 DEFAULT_KEEP: Final = 14
 MAX_FOLDER_LENGTH: Final = 1000  # characters
 RETRY_DELAY_MS: Final = 3_600_000
-OVERDUE_MS: Final = 2 * 86_400_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +64,7 @@ class BackupPlan:
 
     def is_overdue(self, now_ms: int) -> bool:
         """Return whether backups are enabled but none has succeeded for two days."""
-        return bool(self.folder) and now_ms - self._baseline_ms(now_ms) > OVERDUE_MS
+        return bool(self.folder) and now_ms - self._baseline_ms(now_ms) > BACKUP_OVERDUE_MS
 
     def _baseline_ms(self, now_ms: int) -> int:
         """Return when the last backup completed or the folder was set.

@@ -22,6 +22,7 @@ from lms_desktop.node.transport.clients import RpcClient
 from lms_desktop.node.transport.cluster_file import ClusterInfo
 from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.node.transport.sockets import Context
+from lms_desktop.protocol.alarms import EXPIRED_FILE_REASON
 from lms_desktop.protocol.peers import GENESIS_EPOCH_ID, Admit, Admitted, GetSponsor, Header
 from lms_desktop.school.machines.machines import MachineJoin, MachineRegistration
 from lms_desktop.school.outcomes import outcome_text
@@ -86,7 +87,7 @@ class JoinCredentials:
     def explain(self, error: PeerError, now_ms: int) -> Text:
         """Say why joining failed. Peers ignore an expired token, which looks like a network fault."""
         if error.is_unanswered and 0 < self.expires < now_ms:
-            return translatable("The provisioning file has expired, or this computer's clock is wrong.")
+            return translatable(EXPIRED_FILE_REASON)
         return as_text(error)
 
 

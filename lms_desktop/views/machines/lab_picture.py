@@ -34,6 +34,7 @@ from lms_desktop.views.widgets.theme import theme
 REFRESH_INTERVAL_MS = 2000
 """How often a page that shows the lab asks for its state."""
 STATE_TONES = {
+    LabState.NOT_JOINED: "warning",
     LabState.NEEDS_REPAIR: "danger",
     LabState.CUT_OFF: "danger",
     LabState.STOPPED: "danger",
@@ -81,7 +82,7 @@ class LabView(QWidget):
         """Update the sentence and the picture. A screen reader speaks a sentence that has changed."""
         self._lab = lab
         health = assess_lab(lab)
-        if self.health is not None and health != self.health:
+        if self.health is not None and health.sentence != self.health.sentence:
             announce(self, health.sentence)
         self.health = health
         tone = STATE_TONES[health.state]

@@ -7,12 +7,14 @@ from collections.abc import Sequence
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QSizePolicy, QTabWidget, QWidget
 
+from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_size, format_time_ago, now_ms
 from lms_desktop.client.machines import machines as api
+from lms_desktop.client.machines.lab_health import LabArea, assess_lab, observe_lab
 from lms_desktop.client.machines.updates import UpdateProgress, format_names, upgrade_rules_version
 from lms_desktop.client.session import Role
 from lms_desktop.documents.text.markup import message_to_plain_text
-from lms_desktop.i18n import N_, _, format_decimal, format_integer, pgettext
+from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext, pgettext
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import MachineInfo, NodeStatus, TutorState
 from lms_desktop.protocol.peers import RejectedConnection
@@ -52,6 +54,7 @@ from lms_desktop.views.widgets.row_menu import RowMenu, menu_column
 from lms_desktop.views.widgets.tables import Column, Table
 
 TAB_MARGINS = (0, 12, 0, 0)
+MAX_LISTED_NAMES = 20
 TUTOR_STATE_LABELS = {
     "ready": (N_("Running"), "success"),
     "starting": (N_("Starting"), "accent"),
@@ -99,16 +102,6 @@ def shutdown_badge(machine: MachineInfo, overview: api.MachinesOverview | None) 
         return "", ""
     check = api.check_machine_shutdown(machine, overview)
     return check.text, "" if check.safe is None else "success" if check.safe else "warning"
-
-
-def _format_divergence(overview: api.MachinesOverview) -> str:
-    names = [item.name for item in overview.machines if item.diverged_at and not item.is_local]
-    if not names or overview.status.majority_rollback is not None:
-        return ""
-    return _(
-        "The records on {names} differ from the other computers. Do not delete the data folder. "
-        "Choose Repair the school on that computer."
-    ).format(names=", ".join(names))
 
 
 def _format_tutor_problems(overview: api.MachinesOverview) -> str:
@@ -195,7 +188,10 @@ class MachinesPage(Page):
         self._stopped = Banner("", "warning")
         self._guest_expiry = Banner("", "warning")
         self._snapshots = Banner("", "warning")
-        self._replaced = Banner("", "warning")
+        self._remove_old_button = button(
+            _("Remove o&ld entries ..."), "machines.remove_old", on_click=self._confirm_remove_old
+        )
+        self._replaced = Banner("", "warning", self._remove_old_button)
         self._keep_storage_button = button(
             _("&Confirm"),
             "machines.keep_storage",
@@ -368,17 +364,20 @@ class MachinesPage(Page):
         self._repair_button.setVisible(self._is_administrator and status.may_need_repair)
 
     def _show_warnings(self, overview: api.MachinesOverview) -> None:
+        health = assess_lab(overview.lab)
         others = [machine for machine in overview.machines if not machine.is_local]
+        others_health = assess_lab(observe_lab(others, overview.status))  # This one's alarms are in `_alarm`.
         self._alarm.set_message(overview.status.alarm_text, "danger")
         lacks_files = any(active.alarm is Alarm.BLOBS_MISSING for active in overview.status.alarms)
         set_visible(self._dismiss_button, lacks_files and self._is_administrator)
-        self._storage_warning.set_message(api.format_storage_warning(others), "warning")
+        self._storage_warning.set_message(others_health.warning(LabArea.DISK, LabArea.FILES), "warning")
         self._clock.set_message(overview.clock_warning, "warning")
         self._guest_expiry.set_message(overview.guest_warning, "warning")
-        self._snapshots.set_message(overview.snapshot_warning, "warning")
+        self._snapshots.set_message(health.warning(LabArea.SNAPSHOTS), "warning")
         self._replaced.set_message(overview.replacement_warning, "warning")
+        set_visible(self._remove_old_button, self._is_administrator)
         self._storage_notice.set_message(overview.storage_notice if self._is_administrator else "")
-        self._divergence.set_message(_format_divergence(overview), "danger")
+        self._divergence.set_message(health.warning(LabArea.DIVERGENCE), "danger")
         self._tutor.set_message(_format_tutor_problems(overview), "warning")
 
     def _show_update(self, update: UpdateProgress, *, is_current: bool) -> None:
@@ -526,6 +525,22 @@ class MachinesPage(Page):
             self.messages,
             work,
         )
+
+    def _confirm_remove_old(self) -> None:
+        entries = self._overview.old_entries if self._overview else ()
+
+        async def work() -> None:  # One task asks for the passphrase only once.
+            for row in entries:
+                await api.remove_machine(self.session, machine=row.machine)
+            self.refresh()
+
+        title = ngettext("Remove {n} old entry?", "Remove {n} old entries?", len(entries))
+        text = _("These computers stay in the school under their new entries: {names}.")
+        names = summarize_names(sorted({row.name for row in entries}), shown=MAX_LISTED_NAMES)
+        question = ConfirmPrompt(
+            title.format(n=len(entries)), text.format(names=names), _("&Remove"), danger=True
+        )
+        confirm(self, "machines.remove_old_ask", question, self.messages, work)
 
     def _open_repair(self) -> None:
         dialog = RepairDialog(self, self.session.link, self.messages)

@@ -3,10 +3,18 @@
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop.client.machines.lab_health import LabHealth, LabState, assess_lab, observe_lab
+from lms_desktop.client.machines.diagnostics import Health
+from lms_desktop.client.machines.lab_health import LabBackups, LabHealth, LabState, assess_lab, observe_lab
 from lms_desktop.client.overview.inbox import InboxKind, list_offline_items
 from lms_desktop.protocol.alarms import Alarm
-from lms_desktop.protocol.local import ActiveAlarm, MachineInfo, NodeStatus, QuorumShortfall
+from lms_desktop.protocol.local import (
+    ActiveAlarm,
+    BackupState,
+    MachineInfo,
+    NodeStatus,
+    QuorumShortfall,
+    SchoolBackup,
+)
 from lms_desktop.school.deadlines import DAY, MINUTE
 
 STATUS = NodeStatus("voter", 1, 1, 5, 5, b"", b"", 0, True, ())
@@ -111,6 +119,94 @@ def test_a_voter_that_needs_a_repair_is_no_reserve(fault: dict[str, object]) -> 
     health = assess_lab(observe_lab(machines, STATUS))
     assert health.state is LabState.AT_RISK
     assert health.advice == "Use “Repair the school” on B."
+
+
+def errors(health: LabHealth) -> list[str]:
+    return [finding.area for finding in health.findings if finding.state is Health.FAULT]
+
+
+@pytest.mark.parametrize(
+    ("fields", "areas"),
+    [
+        ({}, []),
+        ({"online": False}, []),
+        ({"online": False, "storage_node": True}, ["storage_computer"]),
+        ({"storage_node": True, "storage_alarms": (Alarm.HALTED,)}, ["storage_computer"]),
+        ({"gpu_host": True}, []),
+        ({"online": False, "gpu_host": True}, ["gpu_host"]),
+        ({"storage_alarms": (Alarm.DISK_LOW,)}, ["disk"]),
+        ({"storage_alarms": (Alarm.DISK_LOW,), "online": False}, []),
+        ({"storage_alarms": (Alarm.BLOBS_MISSING,)}, ["files"]),
+        ({"storage_alarms": (Alarm.SNAPSHOTS_LARGE,)}, []),
+        ({"diverged_at": 4, "storage_node": True}, ["divergence"]),
+    ],
+)
+def test_an_error_names_the_computer_that_needs_attention(
+    fields: dict[str, object], areas: list[str]
+) -> None:
+    other = replace(machine("PC-07", "learner", is_storage=False), **fields)
+    health = assess_lab(observe_lab([*(machine(name, "voter") for name in "ABC"), other], STATUS))
+    assert errors(health) == areas
+    assert all("PC-07" in row.what for row in health.findings if row.state is Health.FAULT)
+
+
+def test_the_sentence_mentions_a_dead_gpu_host() -> None:
+    host = replace(machine("GPU", "learner", is_storage=False, is_on=False), gpu_host=True)
+    health = assess_lab(observe_lab([*(machine(name, "voter") for name in "ABC"), host], STATUS))
+    assert (health.state, health.headline) == (LabState.DEGRADED, "Running without GPU.")
+
+
+@pytest.mark.parametrize("voters", ["A", "ABC"])
+def test_only_an_election_that_drags_on_is_an_error(voters: str) -> None:
+    electing = replace(STATUS, quorum=False)
+    assert errors(assess(voters, status=electing)) == []
+    assert errors(assess(voters, status=replace(electing, quorum_shortfall=QuorumShortfall(0, ())))) == [
+        "quorum"
+    ]
+
+
+def test_a_computer_that_is_cut_off_reports_only_its_own_alarm() -> None:
+    removed = replace(STATUS, role="removed", quorum=False, alarms=(ActiveAlarm(Alarm.REMOVED, ()),))
+    assert errors(assess("ABC", "ABC", status=removed)) == ["removed"]
+
+
+@pytest.mark.parametrize(
+    ("fields", "areas", "words"),
+    [
+        ({"role": "fresh"}, [], "not joined"),
+        ({"role": "joining"}, [], "is joining"),
+        (
+            {"role": "joining", "alarms": (ActiveAlarm(Alarm.JOINING, (("reason", "No reply"),)),)},
+            ["school"],
+            "No reply",
+        ),
+        ({"role": "learner"}, [], "is joining"),
+        ({"role": "learner", "quorum_shortfall": QuorumShortfall(0, ())}, ["school"], "receives no records"),
+    ],
+)
+def test_only_a_blocked_join_is_an_error(fields: dict[str, object], areas: list[str], words: str) -> None:
+    health = assess_lab(observe_lab([], replace(STATUS, quorum=False, **fields)))
+    assert errors(health) == areas
+    assert words in health.headline
+
+
+@pytest.mark.parametrize(
+    ("fields", "are_required", "areas"),
+    [
+        ({}, False, []),
+        ({}, True, ["backup"]),
+        ({"elsewhere": True}, False, ["backup"]),
+        ({"last": SchoolBackup("A", 9 * DAY)}, True, []),
+        ({"last": SchoolBackup("A", 7 * DAY)}, False, ["backup"]),
+        ({"last": SchoolBackup("A", 9 * DAY), "failed_ms": 1}, False, ["backup"]),
+    ],
+)
+def test_a_failed_or_overdue_backup_is_an_error(
+    fields: dict[str, object], are_required: bool, areas: list[str]
+) -> None:
+    state = replace(BackupState("", 2, 14, False, None, None, 0, "", "", None, False), **fields)
+    backups = LabBackups(state, 10 * DAY, are_required)
+    assert errors(assess_lab(observe_lab([machine("A", "leader")], STATUS, backups=backups))) == areas
 
 
 @pytest.mark.parametrize(

@@ -96,10 +96,10 @@ async def test_doctor_diagnoses_cluster_and_logs_contain_no_personal_data(tmp_pa
         assert "Start the background service" in findings["files"][0]["fix"]
         status, findings = await asyncio.to_thread(doctor, computers[0].data, "PC-99")
         assert "No computer named PC-99" in findings["machine"][0]["what"]
-        _status, findings = await asyncio.to_thread(doctor, computers[0].data)
-        assert "B" in findings["network"][-1]["what"]
+        status, findings = await asyncio.to_thread(doctor, computers[0].data)
+        assert (status, findings["storage_computer"][0]["what"]) == (1, "A storage computer is offline: B.")
         status, findings = await asyncio.to_thread(doctor, computers[1].data)
-        assert states(findings, "service") == {"note"}, "a stopped node must be reported"
+        assert states(findings, "service") == {"fault"}, "a stopped node must be reported"
         assert states(findings, "school") == {"ok"}, "the ledger must still be readable"
         (computers[1].data / "machine.key").chmod(0o644)
         _status, findings = await asyncio.to_thread(doctor, computers[1].data)

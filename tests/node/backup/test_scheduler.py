@@ -11,6 +11,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from lms_desktop.client.machines.lab_health import LabBackups, assess_backups
 from lms_desktop.doctor import node_checks
 from lms_desktop.node.backup import job as jobs
 from lms_desktop.node.backup import last_backup
@@ -26,7 +27,6 @@ from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import (
     BackupContents,
     BackupInfo,
-    BackupState,
     CompletedBackup,
     ConfigureBackup,
     ListBackups,
@@ -199,31 +199,27 @@ async def test_doctor_warns_of_incomplete_or_same_disk_backup(tmp_path: Path) ->
             ),
         )
 
-        async def call(request: object, timeout_s: float) -> object:
-            return listed if isinstance(request, ListBackups) else make_scheduler(tmp_path, now).state()
+        async def call(_request: ListBackups, timeout_s: float) -> object:
+            return listed
 
-        link: Any = SimpleNamespace(data_dir=tmp_path, call=call)
-        return [f"{finding.state}: {finding.what}" for finding in await node_checks.check_backup(link)]
+        backups = LabBackups(make_scheduler(tmp_path, now).state(), now)
+        link: Any = SimpleNamespace(call=call)
+        snapshot: Any = SimpleNamespace(backups=backups)
+        found = [*assess_backups(backups), *await node_checks.check_backup_folder(link, snapshot)]
+        return [f"{finding.state}: {finding.what}" for finding in found]
 
     age = "The last backup is 0 days old."
     assert await findings(0) == [f"ok: {age}"]
-    assert await findings(2) == [f"note: {age} 2 files are missing from it."]
-    assert await findings(0, is_on_own_disk=True) == [
-        f"note: {age} It is on the same disk as the original data."
-    ]
+    assert await findings(2) == [f"ok: {age}", "note: 2 files are missing from the backup."]
+    (reminder,) = await findings(0, is_on_own_disk=True)
+    assert reminder.startswith("note: Make a backup on another drive.")
     listed.clear()
-    assert await findings(0) == ["fault: The backup folder has no usable backup."]
+    assert await findings(0) == [f"ok: {age}", "fault: The backup folder has no usable backup."]
 
 
-@async_test
-async def test_doctor_does_not_assume_that_another_computer_makes_backups(tmp_path: Path) -> None:
+def test_doctor_does_not_assume_that_another_computer_makes_backups(tmp_path: Path) -> None:
     plans.save(tmp_path, BackupPlan(elsewhere=True))
-
-    async def call(_: object, timeout_s: float) -> BackupState:
-        return make_scheduler(tmp_path, at(9)).state()
-
-    link: Any = SimpleNamespace(call=call)
-    (finding,) = await node_checks.check_backup(link)
+    (finding,) = assess_backups(LabBackups(make_scheduler(tmp_path, at(9)).state(), at(9)))
     assert finding.what == "No computer has reported a backup in the last two days."
 
 

@@ -1,0 +1,230 @@
+"""`lms-desktop computers`: the Computers page, for scripts and configuration management.
+
+Each subcommand compares what was asked for with the school's state, and changes only the difference.
+"""
+
+import argparse
+import asyncio
+import difflib
+from collections.abc import Sequence
+from pathlib import Path
+
+from lms_desktop.cli import computer_list
+from lms_desktop.cli.reporting import CommandReport, parse_arguments
+from lms_desktop.cli.signed_in import add_command, require_administrator, run_signed_in
+from lms_desktop.client.batch import commit
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError, file_read_error
+from lms_desktop.client.machines import machines
+from lms_desktop.client.machines.machines import DAY_MS, MachinesOverview
+from lms_desktop.client.session import Session
+from lms_desktop.config import MAX_PROVISIONING_BYTES, ConfigError, Provisioning
+from lms_desktop.i18n import _
+from lms_desktop.protocol.local import MachineInfo
+from lms_desktop.school.outcomes import Outcome
+
+ID_PREFIX = "id:"
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run a subcommand and return its exit status."""
+    parser = argparse.ArgumentParser(prog="lms-desktop computers")
+    commands = parser.add_subparsers(required=True, dest="command", metavar="COMMAND")
+    computer_list.add_parser(commands)
+    computer_help = _("a computer's name, or id:N")
+
+    add = add_command(commands, "add", _("write a provisioning file, with which computers join"), _add)
+    add.add_argument("file", type=Path, metavar="FILE")
+    add.add_argument("--count", type=_positive, default=30, help=_("how many may join (default: 30)"))
+    add.add_argument("--days", type=_positive, default=7, help=_("how long it is valid (default: 7)"))
+    add.add_argument("--label", type=str.strip, default="", help=_("its name on the Computers page"))
+    add.add_argument("--guests", action="store_true", help=_("for computers that are reset at every start"))
+
+    change = add_command(commands, "set", _("change a computer's roles or name"), _set, has_dry_run=True)
+    change.add_argument("computer", metavar="COMPUTER", help=computer_help)
+    change.add_argument("--storage", choices=("on", "off"), help=_("keep a copy of everything on it"))
+    change.add_argument("--gpu-host", choices=("on", "off"), help=_("run the school's tutor on it"))
+    change.add_argument("--name", type=str.strip, help=_("rename it"))
+
+    remove = add_command(commands, "remove", _("remove computers from the school"), _remove, has_dry_run=True)
+    remove.add_argument("computers", nargs="*", metavar="COMPUTER", help=computer_help)
+    remove.add_argument("--replaced", action="store_true", help=_("remove re-imaged computers' old entries"))
+    remove.add_argument("--force", action="store_true", help=_("even if it is on or has unsynced work"))
+
+    options = parse_arguments(parser, arguments)
+    if options.command == "list":
+        return computer_list.run(options)
+    return run_signed_in(options)
+
+
+def _positive(text: str) -> int:
+    if not text.isdecimal() or int(text) < 1:
+        raise argparse.ArgumentTypeError(_("enter a whole number above 0"))
+    return int(text)
+
+
+async def _add(session: Session, options: argparse.Namespace) -> CommandReport:
+    require_administrator(session)
+    path = options.file.absolute()
+    file = await asyncio.to_thread(_read_provisioning, path)
+    # An earlier run's file is always a little older than asked for. It is renewed halfway through its life.
+    until_ms = await session.now_ms() + options.days * DAY_MS // 2
+    is_kept = (
+        file is not None
+        and file.guest == options.guests
+        and await machines.is_provisioning_file_usable(
+            session, file, uses=options.count, until_ms=until_ms, label=options.label
+        )
+    )
+    if not is_kept:
+        await machines.create_provisioning_file(
+            session,
+            destination=path,
+            label=options.label,
+            uses=options.count,
+            days=options.days,
+            guests=options.guests,
+        )
+        file = await asyncio.to_thread(_read_provisioning, path)
+    assert file is not None
+    line = _("{name} is still valid.") if is_kept else _("Provisioning file saved: {name}")
+    result = {"changed": not is_kept, "file": str(path), "expires": file.expires // 1000}
+    return CommandReport(result, [line.format(name=path)])
+
+
+def _read_provisioning(path: Path) -> Provisioning | None:
+    """Return None if the file is missing or empty. Any other file is refused, so that it is not replaced."""
+    try:
+        with path.open("rb") as file:
+            data = file.read(MAX_PROVISIONING_BYTES + 1)
+        return Provisioning.from_json(data) if data else None
+    except FileNotFoundError:
+        return None
+    except OSError as error:
+        raise file_read_error(str(path), error) from error
+    except ConfigError as error:
+        raise InvalidFileError(
+            _("This file exists, and is not a provisioning file."),
+            location=str(path),
+            hint=_("Choose another name, or delete the file."),
+        ) from error
+
+
+def _list_entries(overview: MachinesOverview, computer: str) -> list[MachineInfo]:
+    """Return the current and removed machines that a COMPUTER argument matches. There is at least one."""
+    if computer.startswith(ID_PREFIX):
+        entries = [row for row in overview.machines if computer == f"{ID_PREFIX}{row.machine}"]
+    else:
+        entries = [row for row in overview.machines if row.name.casefold() == computer.casefold()]
+    if entries:
+        return entries
+    names = {row.name.casefold(): row.name for row in overview.members}
+    similar = [names[name] for name in difflib.get_close_matches(computer.casefold(), names)]
+    hint = _("Run “lms-desktop computers list” to see their names.")
+    if similar:
+        hint = _("Did you mean {names}?").format(names=", ".join(similar))
+    raise InvalidInputError(
+        _("No computer named {name} was found in this school.").format(name=computer), hint=hint
+    )
+
+
+def _find_member(overview: MachinesOverview, computer: str) -> MachineInfo | None:
+    """Return the member that a COMPUTER argument means, or None if it has been removed."""
+    members = [row for row in _list_entries(overview, computer) if row.active]
+    old_ids = {row.machine for row in overview.old_entries}
+    members = [row for row in members if row.machine not in old_ids] or members
+    if len(members) > 1:
+        choices = ", ".join(f"{ID_PREFIX}{row.machine} ({row.host})" for row in members)
+        raise InvalidInputError(
+            _("Several computers have this name."),
+            location=computer,
+            hint=_("Use one of these instead: {choices}.").format(choices=choices),
+        )
+    return members[0] if members else None
+
+
+async def _set(session: Session, options: argparse.Namespace) -> CommandReport:
+    require_administrator(session)
+    overview = await machines.load_overview(session, include_tutors=False)
+    member = _find_member(overview, options.computer)
+    if member is None:
+        raise InvalidInputError(_("{name} was removed from the school.").format(name=options.computer))
+    if member.guest and "on" in (options.storage, options.gpu_host):
+        raise InvalidInputError(Outcome.GUEST_MACHINE.message, location=member.name)
+    if options.storage == "off":
+        machines.require_storage_without(overview, [member])
+
+    machine_id = member.machine
+    is_storage = options.storage == "on"
+    is_gpu_host = options.gpu_host == "on"
+    is_unconfirmed = any(row.machine == machine_id for row in overview.unconfirmed_storage)
+    changes_name = options.name not in (None, member.name)
+    changes_storage = options.storage is not None and (is_storage != member.storage_node or is_unconfirmed)
+    changes_gpu_host = options.gpu_host is not None and is_gpu_host != member.gpu_host
+    if not options.dry_run:
+        if changes_name:  # First, because it can still be refused.
+            await commit(
+                session, await machines.rename_machine(session, machine=machine_id, name=options.name)
+            )
+        if changes_storage:
+            sent = await machines.set_storage_node(session, machine=machine_id, storage_node=is_storage)
+            await commit(session, sent)
+        if changes_gpu_host:
+            await commit(
+                session, await machines.set_gpu_host(session, machine=machine_id, enabled=is_gpu_host)
+            )
+
+    is_changed = changes_name or changes_storage or changes_gpu_host
+    line = _("Changed {name}.").format(name=member.name) if is_changed else _("Nothing needed to be changed.")
+    return CommandReport({"changed": is_changed, "id": machine_id}, [line])
+
+
+async def _remove(session: Session, options: argparse.Namespace) -> CommandReport:
+    require_administrator(session)
+    if not (options.computers or options.replaced):
+        raise InvalidInputError(_("Name the computers to remove, or use --replaced."))
+    overview = await machines.load_overview(session, include_tutors=False)
+    chosen = {row.machine for row in overview.old_entries} if options.replaced else set()
+    for computer in options.computers:
+        if _find_member(overview, computer) is not None:
+            # With its old entries, one of which would otherwise answer to the name next time.
+            chosen.update(row.machine for row in _list_entries(overview, computer))
+    targets = [row for row in overview.members if row.machine in chosen]
+    machines.require_removable(overview, targets)
+    for computer in options.computers:
+        _require_safe_removal(overview, computer, is_forced=options.force)
+
+    lines = []
+    for target in targets:
+        if not options.dry_run:
+            await commit(session, await machines.remove_machine(session, machine=target.machine))
+        lines.append(_("Removed {name}.").format(name=f"{target.name} ({ID_PREFIX}{target.machine})"))
+        if warning := overview.gateway_warning(target):
+            lines.append(warning)
+    removed = [{"id": row.machine, "name": row.name} for row in targets]
+    result = {"changed": bool(removed), "removed": removed}
+    return CommandReport(result, lines or [_("Nothing needed to be changed.")])
+
+
+def _require_safe_removal(overview: MachinesOverview, computer: str, *, is_forced: bool) -> None:
+    """Stand in for the window's confirmation, and keep a repeated command from removing a successor."""
+    member = _find_member(overview, computer)
+    if member is None:
+        return
+    if member.is_local:
+        raise InvalidInputError(
+            _("A computer cannot remove itself."), hint=_("Run this on another computer.")
+        )
+    if is_forced:
+        return
+    hint = _("To remove it anyway, add --force.")
+    if member.unsynced and all(row.machine != member.machine for row in overview.old_entries):
+        raise InvalidInputError(machines.format_removal_warning(member), hint=hint)
+    if member.online:
+        raise InvalidInputError(_("{name} is online.").format(name=member.name), hint=hint)
+    if any(not row.active for row in _list_entries(overview, computer)):
+        raise InvalidInputError(
+            _("A computer named {name} was already removed, and another has that name.").format(
+                name=member.name
+            ),
+            hint=_("To remove that one too, use {id}.").format(id=f"{ID_PREFIX}{member.machine}"),
+        )

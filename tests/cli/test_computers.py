@@ -1,0 +1,190 @@
+"""`lms-desktop computers` and `doctor` in a lab of real nodes."""
+
+import asyncio
+import json
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from lms_desktop.cli.main import main
+from lms_desktop.client.errors import InvalidFileError, NodeRequestError
+from lms_desktop.client.machines import machines, setup
+from lms_desktop.config import Provisioning
+from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
+from lms_desktop.node.recovery.archive import permit_rejoin
+from lms_desktop.trust.keyring import generate_join_token
+from tests.support.polling import until
+from tests.support.shell import Shell
+
+
+def listed(shell: Shell) -> list[dict[str, Any]]:
+    return list(shell.run("computers list", user="")["computers"])
+
+
+def offline(shell: Shell) -> list[str]:
+    return [row["name"] for row in listed(shell) if not row["online"]]
+
+
+def metrics(capsys: pytest.CaptureFixture[str], *arguments: str) -> list[str]:
+    assert main(["computers", "list", "--prometheus", *arguments]) == 0
+    return [line for line in capsys.readouterr().out.splitlines() if not line.startswith("#")]
+
+
+def doctor_errors(node: DemoNode, capsys: pytest.CaptureFixture[str]) -> dict[str, str]:
+    """Return the errors by area, after checking that they decide the exit status."""
+    status = main(["doctor", "--json", "--data", str(node.data)])
+    findings = json.loads(capsys.readouterr().out)["findings"]
+    errors = {row["area"]: row["what"] for row in findings if row["state"] == "fault"}
+    assert status == int(bool(errors))
+    return errors
+
+
+@contextmanager
+def new_computer(shell: Shell, folder: str, name: str) -> Iterator[DemoNode]:
+    """Start a computer with an empty disk. All of them have the test machine's hardware."""
+    (node,) = create_demo_nodes(Path(folder).absolute(), (name,), command=shell.room.school.nodes[0].command)
+    with closing(node):
+        asyncio.run(node.restart())
+        yield node
+
+
+def join(shell: Shell, node: DemoNode) -> int:
+    shell.run("computers add join.json --count 1")
+    asyncio.run(setup.join_school(node.link, provisioning=Path("join.json")))
+    return int(shell.run("computers list --wait 60 --data", str(node.data), user="")["id"])
+
+
+@pytest.mark.parametrize("shell", ["lab"], indirect=True)
+def test_a_dead_storage_computer_is_reported_and_replaced(
+    shell: Shell, capsys: pytest.CaptureFixture[str]
+) -> None:
+    first, second, third = shell.room.school.nodes
+    assert shell.run("computers remove B --dry-run", status=3)["error"]["message"].startswith("B is online")
+    assert shell.run("computers remove A --force", status=3)["error"]["message"].startswith(
+        "A computer cannot"
+    )
+    shell.run("computers remove B C --force", status=7)
+
+    third.kill()
+    until(lambda: offline(shell) == ["C"])
+    old_id = listed(shell)[2]["id"]
+    assert doctor_errors(first, capsys)["storage_computer"] == "A storage computer is offline: C."
+    assert "service" in doctor_errors(third, capsys)
+    lines = metrics(capsys)
+    assert f'lms_desktop_computer_up{{id="{old_id}",name="C",storage="true",gpu_host="false"}} 0' in lines
+    assert 'lms_desktop_errors{area="storage_computer"} 1' in lines
+    assert 'lms_desktop_errors{area="quorum"} 0' in lines
+
+    assert shell.run_without_writes("computers remove c --dry-run")["changed"]
+    assert shell.run("computers remove c") == {"changed": True, "removed": [{"id": old_id, "name": "C"}]}
+    assert shell.run_without_writes("computers remove C") == {"changed": False, "removed": []}
+    shell.run("computers set C --storage on", status=3)
+    with new_computer(shell, "new", "C") as successor:
+        new_id = join(shell, successor)
+        assert shell.run("computers set C --storage on") == {"changed": True, "id": new_id}
+        assert not shell.run_without_writes("computers set C --storage on")["changed"]
+        until(lambda: all(row["voter"] and row["has_all_files"] for row in listed(shell)))
+        assert 'lms_desktop_errors{area="storage_computer"} 0' in metrics(capsys)
+        successor.kill()
+    until(lambda: offline(shell) == ["C"])
+    assert f"use id:{new_id}" in shell.run("computers remove C", status=3)["error"]["message"]
+
+    second.kill()
+    until(lambda: offline(shell) == ["B", "C"] and not shell.run("computers list", user="")["quorum"])
+    assert 'lms_desktop_errors{area="quorum"} 1' in metrics(capsys)
+    shell.run("computers remove B --wait 0", status=7)
+
+
+def test_old_entries_go_in_one_step(shell: Shell) -> None:
+    room = shell.room
+    room.school.nodes[0].command = (*room.school.nodes[0].command, "--laptop", "on")  # not storage computers
+    ids = []
+    for folder in ("first", "second", "third"):
+        with new_computer(shell, folder, "PC") as node:
+            ids.append(join(shell, node))
+    until(lambda: offline(shell) == ["PC"] * 3)
+    assert [row["id"] for row in listed(shell) if row["replaced"]] == ids[:2]
+    assert shell.run("computers set PC --gpu-host on --dry-run")["id"] == ids[2]
+
+    assert [row["id"] for row in shell.run("computers remove --replaced")["removed"]] == ids[:2]
+    assert not shell.run_without_writes("computers remove --replaced")["changed"]
+    assert [row["id"] for row in listed(shell)][1:] == ids[2:]
+
+    shell.run("computers set A --name pc")
+    assert f"id:{ids[2]}" in shell.run("computers remove PC", status=3)["error"]["message"]
+    assert shell.run(f"computers remove id:{ids[2]}")["changed"]
+
+
+def test_a_provisioning_file_is_kept_while_it_does_what_was_asked(shell: Shell) -> None:
+    path = Path("provision.json")
+    assert shell.run("computers add provision.json --count 60")["changed"]
+    original = path.read_bytes()
+    assert not shell.run_without_writes("computers add provision.json --count 60")["changed"]
+    assert path.read_bytes() == original
+
+    for wish in ("--count 61", "--days 30", "--label Annex", "--guests"):
+        assert shell.run(f"computers add provision.json {wish}")["changed"], wish
+    assert Provisioning.from_json(path.read_bytes()).guest
+    assert not shell.run_without_writes("computers add provision.json --guests")["changed"]
+    newest = asyncio.run(machines.list_provisioning_tokens(shell.room.admin))[0]
+    asyncio.run(machines.revoke_provisioning_token(shell.room.admin, token=newest.token))
+    assert shell.run("computers add provision.json --guests")["changed"]
+
+
+def test_bad_input_changes_nothing(shell: Shell) -> None:
+    shell.run("computers set A --name Store-1")
+    roster = Path("roster.csv").read_bytes()
+    for line, words in (
+        ("remove stroe-1", "Did you mean Store-1?"),
+        ("set id:99 --gpu-host on", "No computer named id:99"),
+        ("remove Store-1 --force", "at least one storage computer"),
+        ("set Store-1 --storage off --name B", "at least one storage computer"),
+        ("remove", "--replaced"),
+        ("add roster.csv", "not a provisioning file"),
+    ):
+        assert words in shell.run_without_writes(f"computers {line}", status=3)["error"]["message"]
+    assert Path("roster.csv").read_bytes() == roster
+    for line in ("add file.json", "set Store-1 --gpu-host on", "remove --replaced"):
+        shell.run_without_writes(f"computers {line}", user="instructor", status=5)
+
+
+def test_metrics_escape_names_and_outlive_the_service(
+    shell: Shell, capsys: pytest.CaptureFixture[str]
+) -> None:
+    machine_id = shell.run("computers set A --name", 'Salle "é" \\ 1')["id"]
+    labels = f'id="{machine_id}",name="Salle \\"é\\" \\\\ 1"'
+    assert f"lms_desktop_computer_unsynced_items{{{labels}}} 0" in metrics(capsys)
+    assert main(["computers", "list"]) == 0
+    assert 'Salle "é" \\ 1  Online  Storage' in capsys.readouterr().out
+
+    shell.room.school.nodes[0].kill()
+    assert metrics(capsys) == ["lms_desktop_service_up 0"]
+    shell.run("computers list", user="", status=6)
+
+
+def test_an_expired_provisioning_file_is_an_error(shell: Shell, capsys: pytest.CaptureFixture[str]) -> None:
+    path = Path("join.json")
+    shell.run("computers add join.json")
+    # The school ignores an unknown token as it does an expired one.
+    expired = replace(Provisioning.from_json(path.read_bytes()), token=generate_join_token(), expires=1)
+    Path("expired.json").write_bytes(expired.to_json())
+
+    member = shell.room.school.nodes[0]
+    permit_rejoin(member.data, expired.to_json())
+    with pytest.raises(NodeRequestError, match="has expired"):
+        asyncio.run(setup.join_school(member.link, provisioning=Path("expired.json")))
+
+    with new_computer(shell, "new", "PC") as node:
+        data = ("--data", str(node.data))
+        assert shell.run("computers list", *data, user="", status=10)["result"]["joined"] is False
+        assert "school" not in doctor_errors(node, capsys)
+        with pytest.raises(InvalidFileError, match="has expired"):
+            asyncio.run(setup.join_school(node.link, provisioning=Path("expired.json")))
+        assert "has expired" in shell.run("computers list", *data, user="", status=10)["error"]["message"]
+        assert "has expired" in doctor_errors(node, capsys)["school"]
+        assert metrics(capsys, *data) == ["lms_desktop_service_up 1", "lms_desktop_joined 0"]
+        asyncio.run(setup.join_school(node.link, provisioning=path))
