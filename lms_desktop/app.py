@@ -493,8 +493,13 @@ class EmbeddedNode(QObject):
         return is_listening(self._data)
 
     def _on_stderr(self) -> None:
+        from lms_desktop.system.logs import is_warning_line
+
         text = bytes(self._process.readAllStandardError().data()).decode("utf-8", "replace")
-        self._stderr_lines.extend(line for line in text.splitlines() if line.strip())
+        # Warnings are in the node's own log, and are not the reason for an exit.
+        self._stderr_lines.extend(
+            line for line in text.splitlines() if line.strip() and not is_warning_line(line)
+        )
 
     def _on_finished(self, status: int) -> None:
         if self._stopping:

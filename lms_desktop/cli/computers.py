@@ -20,6 +20,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.config import MAX_PROVISIONING_BYTES, ConfigError, Provisioning
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import MachineInfo
+from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.outcomes import Outcome
 
 ID_PREFIX = "id:"
@@ -156,7 +157,10 @@ async def _set(session: Session, options: argparse.Namespace) -> CommandReport:
     machine_id = member.machine
     is_storage = options.storage == "on"
     is_gpu_host = options.gpu_host == "on"
-    is_unconfirmed = any(row.machine == machine_id for row in overview.unconfirmed_storage)
+    rows = await session.query(list_machines)
+    is_unconfirmed = any(
+        row.machine == machine_id and row.storage_node and not row.storage_confirmed for row in rows
+    )
     changes_name = options.name not in (None, member.name)
     changes_storage = options.storage is not None and (is_storage != member.storage_node or is_unconfirmed)
     changes_gpu_host = options.gpu_host is not None and is_gpu_host != member.gpu_host

@@ -16,7 +16,7 @@ from lms_desktop.errors import UserFacingError
 from lms_desktop.gateway.server import run_gateway
 from lms_desktop.gateway.site import content_security_policy, export_site, prepare_site
 from lms_desktop.node.machine.preflight import reject_unpublished_folder
-from lms_desktop.system.logs import RedactingFormatter
+from lms_desktop.system.logs import STDERR_FORMAT, RedactingFormatter
 from lms_desktop.system.shutdown import on_stop_request
 
 
@@ -49,7 +49,7 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--embedded", action="store_true", help="exit when standard input is closed")
     options = parser.parse_args(arguments)
     handler = logging.StreamHandler()
-    handler.setFormatter(RedactingFormatter("%(levelname)s %(name)s: %(message)s"))
+    handler.setFormatter(RedactingFormatter(STDERR_FORMAT))
     handler.addFilter(_is_worth_logging)
     logging.basicConfig(level=logging.INFO, handlers=[handler])
     try:

@@ -21,7 +21,7 @@ import win32serviceutil
 
 from lms_desktop.config import DEFAULT_FILES_PORT, DEFAULT_PORT, REGISTRY_KEY
 from lms_desktop.errors import decode_line
-from lms_desktop.gateway import security_log
+from lms_desktop.system.logs import is_warning_line
 from lms_desktop.system.subprocesses import (
     start_subprocess,
     subprocess_command,
@@ -155,8 +155,8 @@ class NodeService(win32serviceutil.ServiceFramework):
         last_line = ""
         for line in self._process.stderr or ():
             last_line = line.decode(errors="replace").strip()
-            if last_line.startswith(f"WARNING {security_log.log.name}:"):
-                event_log.report(last_line)
+            if is_warning_line(last_line):
+                event_log.warn(last_line)
         status = self._process.wait()
         if self._stopping:
             event_log.report(f"The {self._command} has stopped normally.")

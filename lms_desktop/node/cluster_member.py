@@ -27,6 +27,7 @@ from lms_desktop.node.membership import guest
 from lms_desktop.node.membership.address_tracker import AddressTracker
 from lms_desktop.node.membership.join import JoinServer
 from lms_desktop.node.membership.manager import MembershipManager
+from lms_desktop.node.membership.outage_log import OutageLog
 from lms_desktop.node.membership.removal import RemovalMonitor
 from lms_desktop.node.options import NodeOptions
 from lms_desktop.node.outbox.outbox import Outbox
@@ -185,6 +186,7 @@ class ClusterMember:
             snapshots,
             old_entries,
             backups,
+            OutageLog(host),
         )
         drop_monitor = DropMonitor(transport.dropped, host.alarms, self._name_of)
         self._tick_callbacks: tuple[Callable[[], None], ...] = (

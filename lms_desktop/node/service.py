@@ -33,7 +33,7 @@ from lms_desktop.node.options import NodeOptions
 from lms_desktop.node.recovery.archive import count_unsynced_work
 from lms_desktop.node.replication.maintenance import find_database_corruption
 from lms_desktop.node.storage import database
-from lms_desktop.system.logs import NODE_LOG, configure_logging
+from lms_desktop.system.logs import NODE_LOG, configure_logging, copy_warnings_to_stderr
 from lms_desktop.system.shutdown import on_stop_request
 from lms_desktop.system.subprocesses import drop_privileges
 from lms_desktop.system.zmq_loop import new_selector_loop
@@ -64,7 +64,7 @@ def run(options: NodeOptions) -> int:
         adjust_ballast(options.data)
         configure_logging(options.data, NODE_LOG)
         restrict_permissions(options.data)
-        with asyncio.Runner(loop_factory=new_selector_loop) as runner:
+        with copy_warnings_to_stderr(), asyncio.Runner(loop_factory=new_selector_loop) as runner:
             runner.run(_serve(options, notifier))
     except (NodeError, InvalidDataError, OSError, sqlite3.Error) as error:
         _log.error("node exiting: %s", error)

@@ -8,11 +8,15 @@ questions. Exception messages can quote user input, so only the type and traceba
 is replaced by `~`. This makes the files safe to leave world-readable and to send to support.
 """
 
+import contextlib
 import logging
 import logging.handlers
 import os
+import queue
 import sys
+import threading
 import traceback
+from collections.abc import Iterator
 from io import TextIOWrapper
 from pathlib import Path
 from types import TracebackType
@@ -23,6 +27,12 @@ APP_LOG = "app.log"
 MAX_BYTES = 2 << 20
 BACKUP_COUNT = 2
 """Number of rotated files to keep."""
+STDERR_FORMAT = "%(levelname)s %(name)s: %(message)s"
+"""It has no time, which the journal and the event log add."""
+MAX_QUEUED_WARNINGS = 1000
+STDERR_FLUSH_TIMEOUT_S = 1.0
+_STDERR_FD = 2
+_WARNING_PREFIXES = ("WARNING ", "ERROR ", "CRITICAL ")
 _PACKAGE_LOGGER = "lms_desktop"
 
 
@@ -40,6 +50,73 @@ def configure_logging(folder: Path, name: str) -> Path:
     handler.setFormatter(RedactingFormatter("%(asctime)s %(levelname)s %(name)s: %(message)s"))
     logging.basicConfig(level=logging.INFO, handlers=[handler], force=True)
     return path
+
+
+@contextlib.contextmanager
+def copy_warnings_to_stderr() -> Iterator[None]:
+    """Also write warnings and errors to standard error, one line each.
+
+    systemd sends them to the journal, and the Windows service to the event log.
+    """
+    handler = _BackgroundStderrHandler(logging.WARNING)
+    handler.setFormatter(RedactingFormatter(STDERR_FORMAT))
+    logging.root.addHandler(handler)
+    try:
+        yield
+    finally:
+        logging.root.removeHandler(handler)
+        handler.finish()
+
+
+def is_warning_line(line: str) -> bool:
+    """Return whether a line of a subprocess's standard error is a logged warning or error."""
+    return line.startswith(_WARNING_PREFIXES)
+
+
+class _BackgroundStderrHandler(logging.Handler):
+    """Writes from its own thread, because a pipe that nobody reads would stop the node's event loop.
+
+    Lines that do not fit in the queue are dropped. The log file still has them.
+    """
+
+    def __init__(self, level: int) -> None:
+        super().__init__(level)
+        self._is_journal = _is_stderr_the_journal()
+        self._lines: queue.SimpleQueue[str | None] = queue.SimpleQueue()
+        self._writer = threading.Thread(target=self._write_lines, name="stderr-log", daemon=True)
+        self._writer.start()
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if self._lines.qsize() >= MAX_QUEUED_WARNINGS:
+            return
+        try:
+            line = " | ".join(part.strip() for part in self.format(record).splitlines())
+        except Exception:  # Like every handler, it must not raise into the code that logs.
+            self.handleError(record)
+            return
+        if self._is_journal:  # The priorities of sd-daemon(3), for `journalctl -p warning`.
+            line = ("<3>" if record.levelno >= logging.ERROR else "<4>") + line
+        self._lines.put(line)
+
+    def finish(self) -> None:
+        """Write the queued lines, unless standard error is blocked."""
+        self._lines.put(None)
+        self._writer.join(STDERR_FLUSH_TIMEOUT_S)
+
+    def _write_lines(self) -> None:
+        for line in iter(self._lines.get, None):
+            # Not `sys.stderr`: Python aborts if a daemon thread holds its lock at exit.
+            with contextlib.suppress(OSError):
+                os.write(_STDERR_FD, f"{line}\n".encode(errors="replace"))
+
+
+def _is_stderr_the_journal() -> bool:
+    """See $JOURNAL_STREAM in systemd.exec(5). Subprocesses inherit it even if their output is redirected."""
+    try:
+        stream = os.fstat(_STDERR_FD)
+    except OSError:
+        return False
+    return os.environ.get("JOURNAL_STREAM") == f"{stream.st_dev}:{stream.st_ino}"
 
 
 class _WorldReadableHandler(logging.handlers.RotatingFileHandler):

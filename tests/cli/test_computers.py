@@ -5,6 +5,7 @@ import json
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -43,6 +44,11 @@ def doctor_errors(node: DemoNode, capsys: pytest.CaptureFixture[str]) -> dict[st
     return errors
 
 
+def count_warnings(node: DemoNode, text: str) -> int:
+    """Return how often the node has written the text to standard error."""
+    return (node.folder / "node.out").read_text("utf-8").count(text)
+
+
 @contextmanager
 def new_computer(shell: Shell, folder: str, name: str) -> Iterator[DemoNode]:
     """Start a computer with an empty disk. All of them have the test machine's hardware."""
@@ -72,6 +78,8 @@ def test_a_dead_storage_computer_is_reported_and_replaced(
     third.kill()
     until(lambda: offline(shell) == ["C"])
     old_id = listed(shell)[2]["id"]
+    for voter in (first, second):  # One of them is the leader.
+        until(partial(count_warnings, voter, f"storage computer C (computer {old_id}) is offline"))
     assert doctor_errors(first, capsys)["storage_computer"] == "A storage computer is offline: C."
     assert "service" in doctor_errors(third, capsys)
     lines = metrics(capsys)
@@ -97,6 +105,32 @@ def test_a_dead_storage_computer_is_reported_and_replaced(
     until(lambda: offline(shell) == ["B", "C"] and not shell.run("computers list", user="")["quorum"])
     assert 'lms_desktop_errors{area="quorum"} 1' in metrics(capsys)
     shell.run("computers remove B --wait 0", status=7)
+
+
+def test_a_dead_gpu_host_is_an_error_and_a_dead_workstation_is_not(
+    shell: Shell, capsys: pytest.CaptureFixture[str]
+) -> None:
+    first = shell.room.school.nodes[0]
+    first.command = (*first.command, "--laptop", "on")  # so that the next one is not a storage computer
+    with new_computer(shell, "new", "GPU") as host:
+        machine_id = join(shell, host)
+        host.kill()
+        until(lambda: offline(shell) == ["GPU"])
+        assert "gpu_host" not in doctor_errors(first, capsys)
+
+        assert shell.run("computers set GPU --gpu-host on")["changed"]
+        assert not shell.run_without_writes("computers set GPU --gpu-host on")["changed"]
+        assert doctor_errors(first, capsys)["gpu_host"] == "A GPU host is offline: GPU."
+        until(lambda: count_warnings(first, f"GPU host GPU (computer {machine_id}) is offline"))
+        host.start()
+        until(lambda: count_warnings(first, f"GPU host GPU (computer {machine_id}) is online again"))
+        assert count_warnings(first, "is offline") == 1
+
+
+def test_the_first_computer_is_confirmed_for_storage_once(shell: Shell) -> None:
+    assert shell.run("computers set A --storage on")["changed"]
+    assert listed(shell)[0]["storage_confirmed"]
+    assert not shell.run_without_writes("computers set A --storage on")["changed"]
 
 
 def test_old_entries_go_in_one_step(shell: Shell) -> None:

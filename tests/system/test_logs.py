@@ -76,3 +76,38 @@ logging.root.handlers[0].setStream(open("/dev/full", "w"))
 logging.error("lost")
 """
     assert subprocess.run([sys.executable, "-c", script], capture_output=True, check=True).stderr == b""
+
+
+def run_with_stderr_copy(*statements: str) -> subprocess.Popen[str]:
+    """Start a process that logs through `log`. Nothing reads its standard error until the caller does."""
+    script = [
+        "import logging, os",
+        "from lms_desktop.system.logs import copy_warnings_to_stderr",
+        "log = logging.getLogger('lms_desktop.test')",
+        "log.setLevel(logging.INFO)",
+        *statements,
+    ]
+    return subprocess.Popen([sys.executable, "-c", "\n".join(script)], stderr=subprocess.PIPE, text=True)
+
+
+@pytest.mark.parametrize("is_journal", [False, True])
+def test_warnings_reach_stderr_as_single_redacted_lines(is_journal: bool) -> None:
+    stream = "f'{os.fstat(2).st_dev}:{os.fstat(2).st_ino}'" if is_journal else "'0:1'"
+    process = run_with_stderr_copy(
+        f"os.environ['JOURNAL_STREAM'] = {stream}",
+        "with copy_warnings_to_stderr():",
+        "    log.info('routine')",
+        "    log.warning('disk low')",
+        "    log.error('failed', exc_info=ValueError('Zebedee'))",
+    )
+    lines = process.communicate(timeout=60)[1].splitlines()
+    expected = ["WARNING lms_desktop.test: disk low", "ERROR lms_desktop.test: failed | builtins.ValueError"]
+    assert lines == ([f"<4>{expected[0]}", f"<3>{expected[1]}"] if is_journal else expected)
+    assert all(map(logs.is_warning_line, expected))
+
+
+def test_a_stderr_that_nobody_reads_does_not_stop_the_process() -> None:
+    with run_with_stderr_copy(
+        "with copy_warnings_to_stderr():", "    for _ in range(2000): log.warning('x' * 1000)"
+    ) as process:
+        assert process.wait(60) == 0

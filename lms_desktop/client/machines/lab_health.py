@@ -12,7 +12,7 @@ from enum import Enum, StrEnum, auto
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.machines.diagnostics import Finding, Health
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.alarms import REJOIN_REMEDY, Alarm
 from lms_desktop.protocol.local import (
     BACKUP_OVERDUE_MS,
     ActiveAlarm,
@@ -188,10 +188,11 @@ def observe_lab(
     )
     alarms = {active.alarm for active in status.alarms}
     is_split = Alarm.EPOCH_CONFLICT in alarms or (status.is_halted and not status.is_cut_off)
+    is_left_behind = status.is_left_out or status.role == "left behind"
     return Lab(
         computers,
         has_quorum=status.quorum,
-        is_cut_off=status.is_cut_off or status.is_left_out or Alarm.DISK_FULL in alarms,
+        is_cut_off=status.is_cut_off or is_left_behind or Alarm.DISK_FULL in alarms,
         needs_repair=status.majority_rollback is not None or is_split,
         shortfall=status.quorum_shortfall,
         is_joining=not machines and status.role in ("joining", "learner"),
@@ -318,8 +319,10 @@ def _assess_join(lab: Lab) -> Finding:
 
 def _assess_quorum(lab: Lab, verdict: LabHealth) -> list[Finding]:
     match verdict.state:
-        case LabState.CUT_OFF:  # An alarm says why, and the school itself may be healthy.
-            return []
+        case LabState.CUT_OFF if any(not active.alarm.self_healing for active in lab.alarms):
+            return []  # The alarm says why, and the school itself may be healthy.
+        case LabState.CUT_OFF:
+            return [Finding(LabArea.SCHOOL, Health.FAULT, verdict.headline, _(REJOIN_REMEDY))]
         case LabState.ELECTING if lab.shortfall is None:
             return [Finding(LabArea.QUORUM, Health.NOTE, verdict.headline, _("Check again in a moment."))]
         case LabState.NEEDS_REPAIR | LabState.STOPPED | LabState.ELECTING:

@@ -175,6 +175,7 @@ def test_a_computer_that_is_cut_off_reports_only_its_own_alarm() -> None:
     [
         ({"role": "fresh"}, [], "not joined"),
         ({"role": "joining"}, [], "is joining"),
+        ({"role": "left behind"}, ["school"], "not syncing"),
         (
             {"role": "joining", "alarms": (ActiveAlarm(Alarm.JOINING, (("reason", "No reply"),)),)},
             ["school"],

@@ -11,10 +11,13 @@ from PySide6.QtWidgets import QLabel
 from lms_desktop.app import EmbeddedNode
 from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.config import PROVISIONING_FILE, machine_data_dir
+from lms_desktop.demo.nodes import create_demo_nodes
+from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.school.machines.machines import MachineIdentityRow
 from lms_desktop.views.screen.autosave import autosave_notice
 from lms_desktop.views.shell.local_work import ReminderDialog, Reminders
+from tests.e2e.laptop import join_laptop
 from tests.views.runner import Runner
 
 
@@ -67,3 +70,23 @@ def test_computers_page_warns_of_large_snapshots_and_wiped_volumes(open_app) -> 
     ines.page.show_machines(replace(overview, machines=(storage,), replaced=(wiped,)))
     ines.wait_for_text("more than 200 MB at every start")
     ines.wait_for_text("joined again: PC-07.")
+
+
+def test_old_entries_are_removed_with_one_passphrase(
+    open_app, run: Runner, school: DemoSchool, tmp_path: Path
+) -> None:
+    ines = open_app("A").sign_in("ines")
+    command = (*school.nodes[0].command, "--laptop", "on")  # not storage computers
+    for image in ("first", "second", "third"):
+        (node,) = create_demo_nodes(tmp_path / image, ("PC",), command=command)
+        with closing(node):
+            run(join_laptop(node, school, ines.window.session))
+    ines.press("nav.machines")
+    ines.wait_until(lambda: len(ines.page._overview.old_entries) == 2)
+
+    ines.press("machines.remove_old")
+    ines.press("machines.remove_old_ask.ok", settle=False)
+    ines.reauthenticate()
+    ines.wait_until_closed("machines.remove_old_ask")
+    ines.wait_until(lambda: [row.name for row in ines.page._overview.members] == ["A", "PC"])
+    assert "joined again" not in ines.visible_text()
