@@ -5,6 +5,10 @@ service cannot access (see `relay`).
 
 A drive may be unplugged as soon as a backup is reported as saved. Files and their directory entries are
 therefore synced before the index that lists them, and the index before any older backup is deleted.
+
+A hard disk needs about 50 ms to sync a file. Where the file system can be synced as a whole, parts are synced
+in batches instead. A part is always synced before it is read back, because until then it would be read from
+memory. One that an unplugged drive lost is in no index, and fails that check when the backup is resumed.
 """
 
 import contextlib
@@ -30,6 +34,9 @@ from lms_desktop.trust import backup_parts
 DISK_FULL_ERRNOS = {errno.ENOSPC, errno.EFBIG} | ({errno.EDQUOT} if hasattr(errno, "EDQUOT") else set())
 _DAY_MS = 86_400_000
 FORMER_KIT_RETENTION_MS = 90 * _DAY_MS
+MAX_UNSYNCED_PARTS = 2_000
+MAX_UNSYNCED_BYTES = 32 << 20
+"""The limits of a batch. A sync shows no progress and cannot be cancelled, so it must be short on a stick."""
 
 
 class Lineage(IntEnum):
@@ -88,12 +95,47 @@ def open_folder(
         raise to_backup_error(school_dir, error) from error
 
 
+class _PartFiles:
+    """Writes parts, and knows which of them may not have reached the drive."""
+
+    def __init__(self, school_dir: Path) -> None:
+        self._school_dir = school_dir
+        self._is_batched = filesystem.can_sync_file_system(school_dir)
+        self._unsynced: set[bytes] = set()
+        self._unsynced_bytes = 0
+        self._has_synced = False  # An interrupted backup may have left unsynced parts.
+
+    def write(self, ciphertext: bytes) -> None:
+        write_part_file(self._school_dir, ciphertext, durable=not self._is_batched)
+        if self._is_batched:
+            self._unsynced.add(backup_parts.part_hash(ciphertext))
+            self._unsynced_bytes += len(ciphertext)
+            if len(self._unsynced) >= MAX_UNSYNCED_PARTS or self._unsynced_bytes >= MAX_UNSYNCED_BYTES:
+                self.sync()
+
+    def prepare_to_read(self, part: BackupPart) -> None:
+        """Make sure that reading the part tests the drive."""
+        if self._is_batched and (part.hash in self._unsynced or not self._has_synced):
+            self.sync()
+
+    def sync(self) -> None:
+        """Make all parts and their names durable."""
+        if self._is_batched:
+            filesystem.sync_file_system(self._school_dir)
+        else:
+            sync_directories(self._school_dir)
+        self._unsynced.clear()
+        self._unsynced_bytes = 0
+        self._has_synced = True
+
+
 class _Folder:
     def __init__(
         self, school_dir: Path, refresh_lock: Callable[[], None], keep: int | None, reuse_unchanged: bool
     ) -> None:
         self._school_dir = school_dir
         self._refresh_lock = refresh_lock
+        self._parts = _PartFiles(school_dir)
         self._keep = keep
         self._reuse_unchanged = reuse_unchanged
         self._lineages: Mapping[bytes, Lineage] = {}
@@ -123,6 +165,7 @@ class _Folder:
 
     def check_and_mend(self, part: BackupPart) -> bool:
         self._refresh_lock()
+        self._parts.prepare_to_read(part)
         ciphertext = None
         damaged = []
         for path in folders.part_paths(self._school_dir, part):
@@ -139,12 +182,12 @@ class _Folder:
 
     def write_part(self, ciphertext: bytes) -> None:
         self._refresh_lock()
-        write_part_file(self._school_dir, ciphertext)
+        self._parts.write(ciphertext)
 
     def commit(self, raw_index: bytes) -> Path:
         index = layout.decode_index(raw_index)
         self._compared.add(index.header.head)
-        sync_directories(self._school_dir)
+        self._parts.sync()
         self._refresh_lock()
         path = self._find_identical(index) if self._reuse_unchanged else None
         if path is None:
@@ -231,11 +274,11 @@ def _last_backups_of_former_kits(
     return set(paths.values())
 
 
-def write_part_file(school_dir: Path, data: bytes) -> None:
-    """Store a part atomically under its hash. Its name is durable after `sync_directories`."""
+def write_part_file(school_dir: Path, data: bytes, *, durable: bool = True) -> None:
+    """Store a part atomically under its hash. If `durable`, it only needs `sync_directories` afterwards."""
     path = folders.part_path(school_dir, backup_parts.part_hash(data))
     path.parent.mkdir(exist_ok=True)
-    _write_file(path, data)
+    _write_file(path, data, durable=durable)
 
 
 def sync_directories(school_dir: Path) -> None:
@@ -253,14 +296,15 @@ def read_back_error() -> CorruptBackupError:
     )
 
 
-def _write_file(path: Path, data: bytes, *, read_back: bool = False) -> None:
-    """Write a file atomically and durably. With `read_back`, verify it before the rename."""
+def _write_file(path: Path, data: bytes, *, durable: bool = True, read_back: bool = False) -> None:
+    """Write a file atomically. With `read_back`, verify it before the rename."""
     temporary = path.with_name(f"{secrets.token_hex(8)}.new")
     try:
         with temporary.open("xb") as file:
             file.write(data)
-            filesystem.fsync(file)
-            folders.drop_page_cache(file.fileno())
+            if durable:
+                filesystem.fsync(file)
+                folders.drop_page_cache(file.fileno())
         if read_back and filesystem.read(temporary) != data:
             raise read_back_error()
         filesystem.replace(temporary, path)

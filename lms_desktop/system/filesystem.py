@@ -28,6 +28,9 @@ LOCKED_ERRNOS = frozenset({errno.EACCES, errno.ENOTEMPTY})
 """Reported for a file that is open or pending deletion, and for a folder that contains one."""
 NO_DIRECTORY_FSYNC_ERRNOS = frozenset({errno.EACCES, errno.EPERM, errno.EBADF, errno.EINVAL, errno.ENOTSUP})
 """Windows cannot open a directory, and some network file systems cannot fsync one."""
+SYNCFS_FILE_SYSTEMS = frozenset({"exfat", "ext3", "ext4", "vfat", "xfs"})
+"""Local drivers. On FUSE, as with ntfs-3g, and on network shares, syncfs(2) may not reach the disk."""
+MOUNT_TABLE = Path("/proc/self/mountinfo")
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -86,6 +89,35 @@ def fsync_directory(path: Path) -> None:
     except OSError as error:
         if error.errno not in NO_DIRECTORY_FSYNC_ERRNOS:
             raise
+
+
+def can_sync_file_system(path: Path) -> bool:
+    """Return whether `sync_file_system` is known to make the files in the folder `path` durable."""
+    with suppress(OSError):
+        if sys.platform == "linux":
+            device = path.stat().st_dev
+            for line in MOUNT_TABLE.read_text("utf-8", "replace").splitlines():
+                mount, _, source = line.partition(" - ")
+                if mount.split()[2] == f"{os.major(device)}:{os.minor(device)}":
+                    return source.split()[0] in SYNCFS_FILE_SYSTEMS
+    return False
+
+
+def sync_file_system(path: Path) -> None:
+    """Make all files and names on a folder's file system durable, with syncfs(2). See `can_sync_file_system`.
+
+    Before Linux 5.8 this reports no write errors, so read the files back from the disk afterwards.
+    """
+    import ctypes  # Python has no wrapper. Importing this would slow the start of every subprocess.
+
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        if ctypes.CDLL(None, use_errno=True).syncfs(descriptor):
+            number = ctypes.get_errno()
+            raise OSError(number, os.strerror(number), str(path))
+    finally:
+        os.close(descriptor)
+    fsync_directory(path)  # On FAT, only an fsync also flushes the drive's own cache.
 
 
 def write_atomically(path: Path, data: bytes, mode: int = 0o600, *, durable: bool = True) -> None:

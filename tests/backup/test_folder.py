@@ -27,6 +27,7 @@ from lms_desktop.backup.errors import (
 )
 from lms_desktop.backup.format import PartKind
 from lms_desktop.backup.writer import WrittenBackup, write_backup
+from lms_desktop.system import filesystem
 from lms_desktop.trust import backup_parts
 from lms_desktop.trust.manifest import chunk_hash
 from tests.backup.fake_source import CLUSTER, RECOVERY, FakeSource, source_with_files
@@ -328,7 +329,8 @@ def test_missing_blob_is_counted_without_failing_the_backup(tmp_path: Path) -> N
 
 
 def fail_writes(monkeypatch: pytest.MonkeyPatch, after: int, number: int) -> None:
-    """Make fsync fail with errno `number` after `after` successful calls."""
+    """Sync each file by itself, and make fsync fail with errno `number` after `after` successful calls."""
+    monkeypatch.setattr(filesystem, "can_sync_file_system", lambda _path: False)
     real, count = os.fsync, 0
 
     def fsync(descriptor: int) -> None:

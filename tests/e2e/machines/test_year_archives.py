@@ -91,16 +91,16 @@ async def test_bad_drives_free_nothing_and_a_repetition_finishes(
     write_file = destination._write_file
     red, blue = two_drives(tmp_path)
 
-    def fill(path: Path, data: bytes) -> None:
+    def fill(path: Path, data: bytes, **_options: bool) -> None:
         if blue in path.parents:
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         write_file(path, data)
 
-    def unplug(path: Path, data: bytes) -> None:
+    def unplug(path: Path, data: bytes, **_options: bool) -> None:
         write_file(path, data)
         shutil.rmtree(blue, ignore_errors=True)
 
-    def corrupt(path: Path, data: bytes) -> None:
+    def corrupt(path: Path, data: bytes, **_options: bool) -> None:
         write_file(path, data[:-1] if blue in path.parents else data)
 
     year = await teach_and_finish(classroom, tmp_path)
