@@ -66,6 +66,7 @@ def main() -> int:
     parser.add_argument("--long", action="store_true", help="run the ten-minute variant (failover)")
     parser.add_argument("--frozen", action="store_true", help="measure a frozen computer (school_year)")
     parser.add_argument("--aged", action="store_true", help="measure a five-year-old school (school_year)")
+    parser.add_argument("--disk", action="store_true", help="measure on a model of a hard disk (school_year)")
     parser.add_argument(
         "--folder",
         type=Path,
@@ -89,7 +90,8 @@ def main() -> int:
     started = time.monotonic()
     document = {"bench": arguments.name, "machine": describe_machine(), "quick": arguments.quick}
     if arguments.against is not None:
-        options = [f"--{name}" for name in ("quick", "long", "frozen", "aged") if getattr(arguments, name)]
+        flags = ("quick", "long", "frozen", "aged", "disk")
+        options = [f"--{name}" for name in flags if getattr(arguments, name)]
         options += [f"--folder={arguments.folder.resolve()}"] if arguments.folder else []
         pairs = arguments.pairs or (PAIRS_QUICK if arguments.quick else PAIRS)
         try:
@@ -107,6 +109,8 @@ def main() -> int:
     measure = module.measure_frozen if arguments.frozen else module.measure
     if arguments.aged:
         measure = module.measure_aged
+    if arguments.disk:
+        measure = module.measure_disk
     metrics: Mapping[str, float] = (
         module.measure_long() if arguments.long else measure(arguments.quick, **bench_options)
     )
