@@ -52,6 +52,11 @@ def parse_options(arguments: Sequence[str]) -> NodeOptions:
         ),
     )
     parser.add_argument(
+        "--keep-records",
+        action="store_true",
+        help="with --reset-identity, keep the school's records in the image, so that clones only catch up",
+    )
+    parser.add_argument(
         "--discard-work",
         action="store_true",
         help="with --reset-identity, also delete work that has not been synced",
@@ -83,6 +88,8 @@ def parse_options(arguments: Sequence[str]) -> NodeOptions:
         ),
     )
     args = parser.parse_args(arguments)
+    if args.keep_records and not args.reset_identity:
+        parser.error("--keep-records needs --reset-identity")
     laptop = _is_laptop(args.host) if args.laptop is None else args.laptop == "on"
     data = args.data or config.machine_data_dir()
     return NodeOptions(
@@ -95,6 +102,7 @@ def parse_options(arguments: Sequence[str]) -> NodeOptions:
         quota_bytes=args.quota_bytes,
         embedded=args.embedded,
         reset_identity=args.reset_identity,
+        keep_records=args.keep_records,
         discard_work=args.discard_work,
         discovery=None if args.discovery is None else args.discovery == "on",
         laptop=laptop,

@@ -15,7 +15,7 @@ import zmq
 from lms_desktop import __version__
 from lms_desktop.config import PROVISIONING_FILE, Provisioning, Seed
 from lms_desktop.errors import Text, as_text, translatable
-from lms_desktop.node import upgrade
+from lms_desktop.node import image_records, upgrade
 from lms_desktop.node.bootstrap import NodeState, bootstrap_cluster, open_node_state
 from lms_desktop.node.cluster_member import ClusterMember
 from lms_desktop.node.errors import (
@@ -50,7 +50,7 @@ from lms_desktop.node.recovery.archive import (
 )
 from lms_desktop.node.recovery.repair import RepairService, RepairSite
 from lms_desktop.node.snapshots.installer import SnapshotInstaller, discard_snapshot
-from lms_desktop.node.storage.database import list_quarantined
+from lms_desktop.node.storage.database import LEDGER_FILE, list_quarantined, read_ahead
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.table_rebuild import rebuild_from_own_log
 from lms_desktop.node.transport import cluster_file
@@ -167,6 +167,8 @@ class Node:
 
         clear_startup_status(self._folder)
         try:
+            image_records.install_if_accepted(self._folder)
+            await asyncio.to_thread(read_ahead, self._folder / LEDGER_FILE)
             if upgrade.check_versions(self._folder):
                 report(0)
             archive_if_scheduled(self._folder)
@@ -263,6 +265,7 @@ class Node:
             self.lifecycle.transition_to(MachineState.LEFT_BEHIND)
 
     def _start_member(self, cluster: ClusterInfo) -> None:
+        image_records.set_aside(self._folder)
         provisioning = self._provisioning
         if provisioning is not None and provisioning.cluster_id != cluster.cluster_id:
             provisioning = None
@@ -516,7 +519,16 @@ class Node:
         if is_guest:
             guest.record_join(self._folder, self._clock.utc_ms())
         self._ledger.pin(cluster.cluster_id)
-        await self._finish_joining(cluster)
+        may_use_image = not is_guest and not self._storage.last_index
+        if may_use_image and await image_records.offer(
+            LocalMachine(self._folder, self.identity, cluster),
+            self._transport.context,
+            candidates[0].seeds,
+            self._report_loading,
+        ):
+            self.lifecycle.restart()
+        else:
+            await self._finish_joining(cluster)
 
     @property
     def _needs_snapshot(self) -> bool:
@@ -533,13 +545,16 @@ class Node:
                     self._storage,
                     self._ledger,
                     self._transport,
-                    lambda percent: self._report_joining(make_alarm(Alarm.LOADING_SNAPSHOT, percent=percent)),
+                    self._report_loading,
                 ).run()
             self._join_task = None
             self._start_member(cluster)
         except Exception as error:  # The service manager restarts the node, which tries again.
             _log.exception("could not start after joining")
             self.lifecycle.fail(error)
+
+    def _report_loading(self, percent: int) -> None:
+        self._report_joining(make_alarm(Alarm.LOADING_SNAPSHOT, percent=percent))
 
     def _report_joining(self, alarm: ActiveAlarm) -> None:
         if self._join_alarms != (alarm,):

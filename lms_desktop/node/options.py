@@ -27,6 +27,7 @@ class NodeOptions:
     provision: Path | None = None
     embedded: bool = False
     reset_identity: bool = False
+    keep_records: bool = False
     discard_work: bool = False
     discovery: bool | None = None
     """Whether to use mDNS (UDP 5353). None defers to the provisioning file."""

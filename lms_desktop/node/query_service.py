@@ -18,7 +18,7 @@ from msgspec import Raw
 
 from lms_desktop.errors import translatable
 from lms_desktop.node.consensus.host import RaftHost
-from lms_desktop.node.errors import RequestRejectedError
+from lms_desktop.node.errors import NodeError, RequestRejectedError
 from lms_desktop.node.tentative_reads import TentativeReads
 from lms_desktop.protocol.local import FetchRows, RowsPage, RunQuery
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
@@ -56,6 +56,7 @@ class QueryService:
 
         Raises:
             RequestRejectedError: There is no such query.
+            NodeError: It met a damaged page, which starts a check and a repair.
             WireError: The arguments do not match its signature.
             asyncio.CancelledError: The node is stopping. The app resends the request when it reconnects.
         """
@@ -66,6 +67,18 @@ class QueryService:
                 translatable("Unknown query “{name}”", name=request.name),
                 hint=translatable("Restart LMS Desktop. If the problem persists, update it."),
             )
+        try:
+            return await self._run_query(query, request)
+        except sqlite3.DatabaseError as error:
+            if getattr(error, "sqlite_errorcode", 0) & 0xFF != sqlite3.SQLITE_CORRUPT:
+                raise
+            self._host.health.suspects_damage = True
+            raise NodeError(
+                translatable("This computer's copy of the school's records is damaged"),
+                hint=translatable("It is being checked and repaired. Try again in a few minutes."),
+            ) from error
+
+    async def _run_query(self, query: Query, request: RunQuery) -> RowsPage:
         if request.author is not None:
             rows = await self._tentative.read(request.author, query, bytes(request.arguments))
             if rows is not None:

@@ -12,11 +12,11 @@ import os
 import socket
 import sqlite3
 import sys
-import threading
 from collections.abc import MutableMapping
 from pathlib import Path
 
 from lms_desktop.errors import Text, as_text, encode_line, translatable
+from lms_desktop.node import image_records
 from lms_desktop.node.errors import DataVersionError, NodeError
 from lms_desktop.node.machine.data_dir import (
     DataDirectory,
@@ -31,7 +31,7 @@ from lms_desktop.node.machine.unfrozen_volume import require_volume
 from lms_desktop.node.node import Node
 from lms_desktop.node.options import NodeOptions
 from lms_desktop.node.recovery.archive import count_unsynced_work
-from lms_desktop.node.replication.maintenance import find_database_corruption
+from lms_desktop.node.replication.damage_search import find_database_corruption
 from lms_desktop.node.storage import database
 from lms_desktop.system.logs import NODE_LOG, configure_logging, copy_warnings_to_stderr
 from lms_desktop.system.shutdown import on_stop_request
@@ -68,7 +68,6 @@ def run(options: NodeOptions) -> int:
             runner.run(_serve(options, notifier))
     except (NodeError, InvalidDataError, OSError, sqlite3.Error) as error:
         _log.error("node exiting: %s", error)
-        _mark_ledger_if_damaged(options.data, error)
         line = encode_line(as_text(error)) if options.embedded else f"lms-desktop node: {error}"
         print(line, file=sys.stderr, flush=True)
         return error.exit_status if isinstance(error, NodeError) else EXIT_FAILURE
@@ -77,18 +76,20 @@ def run(options: NodeOptions) -> int:
     return 0
 
 
-def _mark_ledger_if_damaged(data: Path, error: Exception) -> None:
-    """Prevent a loop of crashes on damage that the brief check at startup does not reach."""
+async def _mark_ledger_if_damaged(data: Path, error: Exception) -> bool:
+    """Return whether a node failed on a damaged page of its ledger. The next boot then repairs it."""
     cause = error.__cause__ or error
     if (
         isinstance(error, DataVersionError)
         or getattr(cause, "sqlite_errorcode", 0) & 0xFF != sqlite3.SQLITE_CORRUPT
     ):
-        return
+        return False
     path = data / database.LEDGER_FILE
-    with contextlib.suppress(OSError, sqlite3.Error):
-        if find_database_corruption(path, threading.Event()) is not None:
+    with contextlib.suppress(OSError):
+        if await find_database_corruption(path) is not None:
             database.mark_corrupt(path)
+            return True
+    return False
 
 
 def _reset(options: NodeOptions) -> None:
@@ -104,7 +105,10 @@ def _reset(options: NodeOptions) -> None:
                 "the school, add it again first. To delete the work anyway, use --discard-work."
             ),
         )
-    clear_data_dir(options.data)
+    if options.keep_records:
+        image_records.keep(options.data)
+    else:
+        clear_data_dir(options.data)
 
 
 async def _serve(options: NodeOptions, notifier: "SystemdNotifier") -> None:
@@ -123,10 +127,22 @@ async def _serve(options: NodeOptions, notifier: "SystemdNotifier") -> None:
             print(message, file=sys.stderr, flush=True)
 
     on_stop_request(stop, watch_stdin=options.embedded)
-    await node.run(notifier.ready, show_progress)
-    while node.lifecycle.state is MachineState.REBUILDING and not stop_requested:
+    has_met_damage = False
+    while True:
+        try:
+            await node.run(notifier.ready, show_progress)
+        except (NodeError, sqlite3.Error) as error:
+            is_damaged = await _mark_ledger_if_damaged(options.data, error)
+            if not is_damaged or has_met_damage:  # A disk that keeps failing must not cause a tight loop.
+                raise
+            has_met_damage = True
+            _log.error("restarting to repair the ledger database: %s", error)
+        else:
+            if node.lifecycle.state is not MachineState.REBUILDING:
+                return
+        if stop_requested:
+            return
         node = Node(options)
-        await node.run(notifier.ready, show_progress)
 
 
 class SystemdNotifier:

@@ -51,7 +51,8 @@ _DAMAGED_LOG: Final = translatable(
     "this computer's copy is damaged or incomplete, and must be repaired first"
 )
 _CHANGED_RULES: Final = translatable("it would change the school's records")
-_NO_SNAPSHOTS: Final = 1 << 62
+NO_SNAPSHOTS: Final = 1 << 62
+"""A snapshot interval that no log reaches."""
 _MIN_FREE_BYTES: Final = 1 << 20
 """The free space below which an update of the data is refused.
 
@@ -191,7 +192,7 @@ async def update_staged_repair(folder: Path, on_progress: Callable[[int], None])
     """
     staging = folder / STAGING_FOLDER
     if load_cluster_info(staging) and (staging / LEDGER_FILE).exists() and check_versions(staging):
-        (await open_storage(staging, _NO_SNAPSHOTS, on_progress)).close()
+        (await open_storage(staging, NO_SNAPSHOTS, on_progress)).close()
 
 
 async def update_archives(folder: Path, on_progress: Callable[[int], None]) -> None:
@@ -209,7 +210,7 @@ async def update_archives(folder: Path, on_progress: Callable[[int], None]) -> N
             if refused.exists() or not check_versions(archive):
                 continue
             if (archive / LEDGER_FILE).exists():
-                (await open_storage(archive, _NO_SNAPSHOTS, on_progress)).close()
+                (await open_storage(archive, NO_SNAPSHOTS, on_progress)).close()
             else:
                 for path in archive.rglob(outbox_db.FILE_NAME):
                     outbox_db.connect(path).close()

@@ -14,6 +14,7 @@ import pytest
 from msgspec import Raw
 
 from lms_desktop.client.connection.node_client import NodeClient
+from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.query_service import MAX_CURSORS, QueryService
 from lms_desktop.protocol.local import FetchRows, RowsPage, RunQuery
@@ -23,6 +24,7 @@ from lms_desktop.wire import encode
 from tests.node.in_process import InProcessNode, in_process_cluster
 from tests.support.async_tests import async_test
 from tests.support.polling import eventually
+from tests.support.recovery.backups import lose_sector
 from tests.support.timeouts import WAIT_S
 
 pytestmark = pytest.mark.timeout(300)
@@ -129,3 +131,14 @@ async def test_queries_on_a_busy_node_share_the_next_commit(tmp_path: Path) -> N
         rename_everyone(node, "After")
         assert [names(service, page) for page in await queries] == [["Before"] * 4] * 3
         assert statements.count("COMMIT") == 1
+
+
+@async_test
+async def test_query_that_meets_a_damaged_page_asks_for_a_check(tmp_path: Path) -> None:
+    async with one_row_pages(tmp_path) as (node, service):
+        await node.host.flush()
+        await eventually(node.storage.shrink_wal)
+        lose_sector(node.folder, "school_people")
+        with pytest.raises(NodeError, match="checked and repaired"):
+            await service.run(PEOPLE)
+        assert node.host.health.suspects_damage

@@ -111,11 +111,11 @@ async def test_damage_that_stops_a_running_node_is_rebuilt_at_the_next_boot(
 ) -> None:
     digest = store_school(tmp_path)
     lose_sector(tmp_path, "school_audit")
-    monkeypatch.setattr(database, "_check_integrity", database.check_log_tables)  # as in a large database
+    monkeypatch.setattr(database, "STARTUP_CHECK_BYTES", 0)  # as in a large database
     log = LogStorage.open(tmp_path, 8)
     with pytest.raises(sqlite3.DatabaseError) as caught, closing(log):
         log.db.execute("SELECT * FROM school_audit").fetchall()
-    service._mark_ledger_if_damaged(tmp_path, caught.value)
+    assert await service._mark_ledger_if_damaged(tmp_path, caught.value)
     assert await boot(tmp_path) == digest
 
 

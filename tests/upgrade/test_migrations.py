@@ -103,7 +103,7 @@ def test_update_migrates_every_store_and_reproduces_the_tables(
     with migrations.connect_read_only(folder / "ledger.db") as db:
         before = dump_tables(db)
     add_migration(monkeypatch)
-    monkeypatch.setattr(database, "STARTUP_CHECK_TIMEOUT_S", -1)
+    monkeypatch.setattr(database, "STARTUP_CHECK_BYTES", 0)
     percents: list[int] = []
     assert upgrade.check_versions(folder)
     update(folder, percents.append)

@@ -42,12 +42,14 @@ class NodeHealth:
     Attributes:
         corruption: The segment error that blocks applying, until the segment is repaired.
         divergence: A conflict with another log, until a majority confirms this one.
+        suspects_damage: A query has met a damaged page, and the database has not been checked since.
     """
 
     def __init__(self, clock: ClockMonitor, ledger: Ledger, alarms: AlarmRegistry) -> None:
         self.clock = clock
         self.corruption: SegmentCorruptError | None = None
         self.divergence: Divergence | None = None
+        self.suspects_damage = False
         self._ledger = ledger
         self._alarms = alarms
         self._is_eligible = True

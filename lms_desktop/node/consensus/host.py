@@ -98,6 +98,13 @@ BATCH_DELAY_S = 0.02
 RETRY_DELAY_S = 1.0
 STEP_DOWN_TIMEOUT_S = 2.0
 MAX_PENDING_PROPOSALS = 4096
+MAX_UNFLUSHED_ENTRIES = 20_000
+MAX_UNFLUSHED_BYTES = 32 << 20
+"""The most entries, and bytes of their payloads, that are applied in one transaction.
+
+Each commit rewrites every page that it touched, so a node that is catching up commits rarely. The changed
+pages stay in memory until then.
+"""
 _LEADER_MESSAGES = AppendEntries, InstallSegments
 _LEADER_OR_CANDIDATE_MESSAGES = *_LEADER_MESSAGES, RequestVote, TimeoutNow
 _log = logging.getLogger(__name__)
@@ -153,6 +160,10 @@ class RaftHost:
 
         A commit clears it but leaves the timer running, which is cheaper than rescheduling.
         """
+        self._unflushed_entries = 0
+        self._unflushed_bytes = 0
+        self.activity_count = 0
+        """Rises with each applied batch and each query. The node is idle while it stays the same."""
         self._apply_retry_timer: asyncio.TimerHandle | None = None
         self._committed = asyncio.Event()
         self._is_disk_full = False
@@ -304,6 +315,7 @@ class RaftHost:
         While more entries are in flight, it first waits for the next batch's commit instead of adding one.
         It never waits for an fsync.
         """
+        self.activity_count += 1
         if self._writer.is_syncing:
             return  # Nothing has been applied since the last commit.
         changes = self.storage.db.total_changes
@@ -529,14 +541,26 @@ class RaftHost:
         self._apply_queue.record_batch_time(len(entries), self._loop.time() - started_at)
         self._pending.on_applied(entries, outcomes, self.leader)
         self._on_applied.notify(entries, outcomes)
-        timeouts = self.timeouts
-        self._schedule_flush(timeouts.catch_up_flush_delay_s if is_far_behind else timeouts.flush_delay_s)
+        self.activity_count += 1
+        self._unflushed_entries += len(entries)
+        self._unflushed_bytes += sum(len(entry.payload) for entry in entries)
+        self._schedule_flush(self._flush_delay_s(is_far_behind))
         if self.ledger.applied < commit:
             self._schedule_next_apply()
 
+    def _flush_delay_s(self, is_far_behind: bool) -> float:
+        if self._unflushed_entries >= MAX_UNFLUSHED_ENTRIES or self._unflushed_bytes >= MAX_UNFLUSHED_BYTES:
+            return 0
+        return self.timeouts.catch_up_flush_delay_s if is_far_behind else self.timeouts.flush_delay_s
+
     def _schedule_flush(self, delay_s: float) -> None:
-        if self._flush_at is None:
-            self._flush_at = self._loop.time() + delay_s
+        """Commit the applied state after `delay_s`, unless an earlier commit is due."""
+        deadline = self._loop.time() + delay_s
+        if self._flush_at is None or deadline < self._flush_at:
+            self._flush_at = deadline
+        if self._flush_timer is not None and self._flush_timer.when() > self._flush_at:
+            self._flush_timer.cancel()
+            self._flush_timer = None
         if self._flush_timer is None:
             self._flush_timer = self._loop.call_at(self._flush_at, self.run_guarded, self._flush_applied)
 
@@ -556,6 +580,8 @@ class RaftHost:
 
     def _commit(self) -> None:
         self._flush_at = None
+        self._unflushed_entries = 0
+        self._unflushed_bytes = 0
         self._writer.commit()
         self._committed.set()
 

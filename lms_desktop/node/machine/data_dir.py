@@ -7,7 +7,7 @@ import os
 import shutil
 import sqlite3
 import time
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from pathlib import Path
 from typing import Protocol
 
@@ -122,10 +122,10 @@ def restrict_permissions(path: Path) -> None:
         acl.restrict_folder(path)
 
 
-def clear_data_dir(path: Path) -> None:
-    """Delete everything in a data directory except the provisioning file. No node may be using it."""
+def clear_data_dir(path: Path, kept: Collection[str] = ()) -> None:
+    """Delete everything in a stopped node's data directory except the provisioning file and `kept`."""
     for child in path.iterdir():
-        if child.name == PROVISIONING_FILE:
+        if child.name == PROVISIONING_FILE or child.name in kept:
             continue
         if child.is_dir() and not child.is_symlink():
             filesystem.remove_folder(child)

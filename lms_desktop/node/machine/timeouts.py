@@ -16,8 +16,8 @@ class Timeouts:
     # Consensus and transport
     flush_delay_s: float = 0.05
     """Longest delay before applied state is fsynced. The log itself is fsynced before it is acknowledged."""
-    catch_up_flush_delay_s: float = 0.5
-    """The same while a node is far behind. Fewer commits write each page of the tables less often."""
+    catch_up_flush_delay_s: float = 60.0
+    """The same while a node is far behind. `host.MAX_UNFLUSHED_ENTRIES` normally ends the batch sooner."""
     reader_commit_delay_s: float = 0.01
     """How long a query on a busy node waits to share the next batch's fsync."""
     voter_leader_timeout_ms: int = 5_000

@@ -30,10 +30,12 @@ MARKER_FILE: Final = "archive-pending"
 RESYNC_FOLDER: Final = "resync"
 ARCHIVE_PREFIX: Final = "before"
 EVIDENCE_PREFIX: Final = "evidence"
+UNUSED_IMAGE_PREFIX: Final = "unused-image"
 REJOIN_PERMIT_FILE: Final = "rejoin-permit"
 _SET_ASIDE_PATTERNS: Final = (
     f"{ARCHIVE_PREFIX}-*",
     f"{EVIDENCE_PREFIX}-*",
+    f"{UNUSED_IMAGE_PREFIX}-*",
     "*.damaged-*",
     *(f"{name}/*.damaged-*" for name in (SEGMENTS_DIR, HANDOFF_DIR, "blobs")),
 )
@@ -172,7 +174,7 @@ def archive_folders(folder: Path) -> list[Path]:
 
 
 def list_set_aside(folder: Path) -> list[Path]:
-    """Return the archive folders, divergence reports and quarantined files, sorted by name."""
+    """Return the archive folders, divergence reports, unused images and quarantined files, by name."""
     return sorted(path for pattern in _SET_ASIDE_PATTERNS for path in folder.glob(pattern))
 
 

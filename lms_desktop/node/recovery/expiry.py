@@ -27,6 +27,7 @@ from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_ti
 from lms_desktop.node.outbox import outbox_db
 from lms_desktop.node.recovery.archive import (
     EVIDENCE_PREFIX,
+    UNUSED_IMAGE_PREFIX,
     archive_folders,
     is_of_another_school,
     list_set_aside,
@@ -134,7 +135,7 @@ def _key_of(folder: Path, path: Path) -> str:
 
 def _has_only_log(path: Path) -> bool:
     """Other damaged files, such as an outbox, may have work that never reached the log."""
-    return database.LEDGER_FILE in path.name or path.name.startswith(EVIDENCE_PREFIX)
+    return database.LEDGER_FILE in path.name or path.name.startswith((EVIDENCE_PREFIX, UNUSED_IMAGE_PREFIX))
 
 
 def _archives_may_have_work(folder: Path, cluster: ClusterInfo) -> bool:

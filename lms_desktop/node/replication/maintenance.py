@@ -9,9 +9,7 @@ import asyncio
 import contextlib
 import logging
 import sqlite3
-import threading
 from collections.abc import Callable
-from pathlib import Path
 from typing import Final
 
 from lms_desktop.errors import as_text
@@ -19,6 +17,7 @@ from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.ledger.integrity import first_corrupt_index
 from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
 from lms_desktop.node.raft.types import Compacted, Divergence, IgnoreLeader, SegmentsFetched
+from lms_desktop.node.replication.damage_search import search_for_damage
 from lms_desktop.node.replication.segment_download import (
     DivergentHistoryError,
     SegmentFetcher,
@@ -43,7 +42,8 @@ class LogMaintenance:
         self._storage = host.storage
         self._ledger = host.ledger
         self._restart = restart
-        self._task: asyncio.Task[None] | None = None
+        self._upkeep: asyncio.Task[None] | None = None
+        self._damage_watch: asyncio.Task[None] | None = None
         self._scrubbed_index = 0
         self._scrubbed_segment = 0
         self._checked_halt_index = -1
@@ -63,36 +63,36 @@ class LogMaintenance:
         host.on_segments_needed(self.fetch_segments)
 
     def start(self) -> None:
-        self._task = asyncio.get_running_loop().create_task(self._run())
+        # Two tasks, because a damaged page can end the first with an exception.
+        self._upkeep = asyncio.create_task(self._run())
+        self._damage_watch = asyncio.create_task(self._watch_for_damage())
 
     async def close(self) -> None:
         """Cancel maintenance. Unfinished work resumes on the next boot."""
         await self.fetcher.close()
-        await cancel_and_wait(self._task)
+        await cancel_and_wait(self._upkeep, self._damage_watch)
 
     async def _run(self) -> None:
         await self._run_steps(compaction.delete_compacted_rows(self._storage))
-        stop = threading.Event()
-        if self._storage.snapshot_index:  # The database was written today, from verified chunks.
-            stop.set()
-        integrity_check = asyncio.ensure_future(
-            asyncio.to_thread(find_database_corruption, self._storage.path, stop)
-        )
-        try:
-            while True:
-                await asyncio.sleep(seconds_to_next_tick(self._host.timeouts.maintenance_interval_s))
-                if self._host.is_disk_full:
-                    continue
-                await self._compact_and_purge()
-                if self._host.health.corruption is not None:
-                    await self._repair_segment(self._host.health.corruption)
-                await self._scrub()
-                if integrity_check.done() and (problem := integrity_check.result()) is not None:
-                    self._on_database_corrupt(problem, is_log_intact=await self._is_log_intact())
-                    return
-        finally:
-            stop.set()
-            await asyncio.gather(integrity_check, return_exceptions=True)
+        while True:
+            await self._wait_for_round()
+            await self._compact_and_purge()
+            if self._host.health.corruption is not None:
+                await self._repair_segment(self._host.health.corruption)
+            await self._scrub()
+
+    async def _wait_for_round(self) -> None:
+        """Wait for the next round in which the disk is not full."""
+        while True:
+            await asyncio.sleep(seconds_to_next_tick(self._host.timeouts.maintenance_interval_s))
+            if not self._host.is_disk_full:
+                return
+
+    async def _watch_for_damage(self) -> None:
+        problem = await search_for_damage(self._host)
+        await self._wait_for_round()
+        await cancel_and_wait(self._upkeep)  # Nothing is compacted from a damaged database.
+        self._on_database_corrupt(problem, is_log_intact=await self._is_log_intact())
 
     # --- Compaction and purging ---
 
@@ -306,20 +306,3 @@ class _Step:
             self.raised = error
             return
         self.succeeded = True
-
-
-def find_database_corruption(path: Path, stop: threading.Event) -> str | None:
-    """Run SQLite's `quick_check` on a read-only connection. This blocks for several seconds.
-
-    Returns:
-        A description of the first problem, or None if there is none or `stop` was set.
-    """
-    db = sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro", uri=True)
-    db.set_progress_handler(stop.is_set, 10_000)
-    try:
-        (result,) = db.execute("PRAGMA quick_check(1)").fetchone()
-    except sqlite3.DatabaseError as error:
-        return str(error) if database.is_corruption(error) else None
-    finally:
-        db.close()
-    return None if result == "ok" else str(result)

@@ -7,12 +7,14 @@ is therefore stored with a hash, and the log is protected by its hash chain.
 import os
 import sqlite3
 import struct
-import time
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import cache
 from itertools import chain
 from pathlib import Path
 from typing import Final
+
+import psutil
 
 from lms_desktop.node.errors import corruption_error
 from lms_desktop.node.storage import migrations
@@ -23,7 +25,9 @@ from lms_desktop.wire import decode, encode
 
 LEDGER_FILE = "ledger.db"
 CHECKPOINT_PAGES = 4000
-STARTUP_CHECK_TIMEOUT_S: Final = 1.0
+STARTUP_CHECK_BYTES: Final = 16 << 20
+"""A database up to this size is checked completely when it is opened, which takes a moment in the cache."""
+READ_AHEAD_BLOCK_BYTES: Final = 1 << 20
 READER_TIMEOUT_S: Final = 10.0
 MAX_ROWS_PER_INSERT: Final = 64
 _WAL_HEADER: Final = struct.Struct(">8sI4x8s8s")  # magic and version, page size, salts, checksum
@@ -167,6 +171,24 @@ def connect(path: Path) -> sqlite3.Connection:
     return db
 
 
+def fits_in_memory(path: Path) -> bool:
+    """Return whether the operating system can be expected to keep a whole file in its cache."""
+    return bool(path.stat().st_size <= psutil.virtual_memory().total // 4)
+
+
+def read_ahead(path: Path) -> None:
+    """Read a database in order if it `fits_in_memory`, so that a hard disk need not seek for each page later.
+
+    Call this only while the process has no connection to it, because closing a file drops its POSIX locks.
+    Errors are left for SQLite to find.
+    """
+    with suppress(OSError):
+        if fits_in_memory(path):
+            with path.open("rb", buffering=0) as file:
+                while file.read(READ_AHEAD_BLOCK_BYTES):
+                    pass
+
+
 def connect_reader(path: Path) -> sqlite3.Connection:
     """Open any of a node's databases read-only, whether or not the node runs. Raises `sqlite3.Error`.
 
@@ -274,29 +296,22 @@ def _prepare(path: Path, db: sqlite3.Connection) -> None:
 
 
 def _check_integrity(db: sqlite3.Connection) -> None:
-    """Check the Raft tables fully, then the rest until the startup time limit.
-
-    A full check of a year's data takes many seconds, so background maintenance completes it.
-    """
+    """Check a small database, or else its Raft tables. `replication.damage_search` checks the rest later."""
+    (size,) = db.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size").fetchone()
     check_log_tables(db)
-    deadline = time.monotonic() + STARTUP_CHECK_TIMEOUT_S
-    db.set_progress_handler(lambda: time.monotonic() > deadline, 10_000)
-    try:
-        _quick_check(db, "1")
-    except sqlite3.OperationalError as error:
-        if error.sqlite_errorcode != sqlite3.SQLITE_INTERRUPT:
-            raise
-    finally:
-        db.set_progress_handler(None, 0)
+    if size <= STARTUP_CHECK_BYTES:
+        quick_check(db)
 
 
 def check_log_tables(db: sqlite3.Connection, tables: Sequence[str] = LOG_TABLES) -> None:
     """Raise `sqlite3.DatabaseError` if the structure of one of the `tables` is damaged."""
     for table in tables:
-        _quick_check(db, f"'{table}'")
+        quick_check(db, table)
 
 
-def _quick_check(db: sqlite3.Connection, argument: str) -> None:
+def quick_check(db: sqlite3.Connection, table: str | None = None) -> None:
+    """Raise `sqlite3.DatabaseError` if the structure of a table, or else of the database, is damaged."""
+    argument = "1" if table is None else f"'{table}'"  # A number limits the problems that are reported.
     (result,) = db.execute(f"PRAGMA quick_check({argument})").fetchone()
     if result != "ok":
         raise corruption_error(str(result))

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from lms_desktop.node import image_records
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.outbox import outbox_db
 from lms_desktop.node.recovery.archive import create_archive_folder, list_set_aside
@@ -140,3 +141,12 @@ def test_changes_that_a_later_repair_adds_from_a_backup_get_the_whole_period(mac
     assert outbox.exists()
     machine.run_for(1)
     assert not outbox.exists()
+
+
+def test_unused_records_of_a_disk_image_expire(machine: Machine) -> None:
+    (machine.folder / image_records.IMAGE_FOLDER).mkdir()
+    image_records.set_aside(machine.folder)
+    machine.skip(KEPT_DAYS)
+    assert list_set_aside(machine.folder)
+    machine.run_for(1)
+    assert not list_set_aside(machine.folder)

@@ -3,14 +3,13 @@
 import asyncio
 import contextlib
 import shutil
-import threading
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from lms_desktop.node.replication import maintenance
+from lms_desktop.node.replication.damage_search import find_database_corruption
 from lms_desktop.node.replication.segment_download import SegmentServer
 from lms_desktop.node.storage import database
 from lms_desktop.node.storage.log_storage import LEDGER_FILE, LogStorage
@@ -290,17 +289,18 @@ async def test_corrupt_row_restarts_node_with_empty_log(tmp_path: Path) -> None:
         assert node.storage.last_index == 0
 
 
-def test_background_integrity_check_detects_corruption(tmp_path: Path) -> None:
+@async_test
+async def test_background_integrity_check_detects_corruption(tmp_path: Path) -> None:
     storage = LogStorage.open(tmp_path)
     storage.db.execute("CREATE TABLE many (n INTEGER PRIMARY KEY, text)")
     storage.db.executemany("INSERT INTO many VALUES (?, ?)", [(n, "x" * 500) for n in range(2000)])
     storage.close()
     path = tmp_path / LEDGER_FILE
-    assert maintenance.find_database_corruption(path, threading.Event()) is None
+    assert await find_database_corruption(path) is None
     content = bytearray(path.read_bytes())
     content[-4096 * 20 : -4096 * 20 + 8] = b"\xff" * 8
     path.write_bytes(content)
-    assert maintenance.find_database_corruption(path, threading.Event()) is not None
+    assert await find_database_corruption(path) is not None
 
 
 @async_test
@@ -316,7 +316,7 @@ async def test_sole_voter_keeps_running_despite_corrupt_row(tmp_path: Path) -> N
 async def test_sole_voter_restarts_when_it_finds_a_damaged_table_while_running(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(database, "_check_integrity", database.check_log_tables)  # as in a large database
+    monkeypatch.setattr(database, "STARTUP_CHECK_BYTES", 0)  # as in a large database
     async with maintained_cluster(tmp_path, 1) as (node,):
         node.storage.db.execute("CREATE TABLE derived (n)")
         await commit_many([node], 4)
