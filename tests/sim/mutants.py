@@ -166,7 +166,7 @@ OUTSIDERS: dict[str, Mutant] = {
 TRAITORS: dict[str, Mutant] = {
     "terms cannot be exhausted": _mutant(
         is_term_plausible,
-        "return message.term <= max(max_term, raft.term + TERM_MARGIN)",
+        "return term <= max(max_term, raft.term + TERM_MARGIN)",
         "return True",
         seed=2,
     ),

@@ -219,7 +219,7 @@ class Node:
         if type(message) not in _REPLIES and not may_lead(raft, self, machine):
             return
         if message.term > raft.term and not is_term_plausible(
-            raft, message, self.utc + self._cluster_clock_offset()
+            raft, message.term, self.utc + self._cluster_clock_offset()
         ):
             return
         if self.boot_registry.observe(machine, sender) is not _SUPERSEDED:

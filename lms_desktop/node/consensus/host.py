@@ -364,6 +364,10 @@ class RaftHost:
 
     # --- Incoming messages ---
 
+    def is_term_plausible(self, term: int) -> bool:
+        """Return whether a term from a peer may be given to the core, which would adopt it for good."""
+        return is_term_plausible(self.raft, term, self.clock.utc_ms() + self.health.clock.cluster_offset_ms)
+
     def _receive(self, sender: Sender, message: Message) -> None:
         if self._is_disk_full:
             return
@@ -374,7 +378,7 @@ class RaftHost:
         ):
             self.transport.dropped.record(INELIGIBLE_LEADER, machine)
             return
-        if not is_term_plausible(self.raft, message, utc_ms + self.health.clock.cluster_offset_ms):
+        if not self.is_term_plausible(message.term):
             self.transport.dropped.record(IMPLAUSIBLE_TERM, machine)
             return
         if isinstance(message, _LEADER_MESSAGES):

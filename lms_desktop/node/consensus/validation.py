@@ -22,7 +22,6 @@ from lms_desktop.protocol.consensus import (
     Configuration,
     Entry,
     EntryType,
-    Message,
     decode_configuration,
 )
 from lms_desktop.trust.envelope import COMMAND_ENTRY_TYPE, is_erased
@@ -98,8 +97,8 @@ def may_lead(raft: Raft, registry: MachineRegistry, machine: int) -> bool:
     return machine in raft.voters or registry.is_storage_node(machine)
 
 
-def is_term_plausible(raft: Raft, message: Message, utc_ms: int) -> bool:
-    """Return whether a message's term could have been reached by `utc_ms`, in cluster time.
+def is_term_plausible(raft: Raft, term: int, utc_ms: int) -> bool:
+    """Return whether a term that a peer names could have been reached by `utc_ms`, in cluster time.
 
     This stops a malicious node from exhausting the term space. Any plausible term is adopted immediately, so
     voters whose terms were driven apart converge on their next messages.
@@ -109,7 +108,7 @@ def is_term_plausible(raft: Raft, message: Message, utc_ms: int) -> bool:
     elections even if all clocks are slow.
     """
     max_term = max(utc_ms, EARLIEST_PLAUSIBLE_MS) * MAX_TERMS_PER_MS
-    return message.term <= max(max_term, raft.term + TERM_MARGIN)
+    return term <= max(max_term, raft.term + TERM_MARGIN)
 
 
 def can_skip_validation(entries: Sequence[Entry], now_ms: int) -> bool:

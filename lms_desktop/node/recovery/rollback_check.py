@@ -194,7 +194,9 @@ class RollbackCheck:
         if announcement.index > self._required_index:
             self._required_index = announcement.index
             _log.warning("this machine is missing committed entries up to %d", announcement.index)
-            self._host.step(CommitReported(announcement.term, announcement.index))
+            # The signer may lie. Peers drop every message of a voter that has adopted an implausible term.
+            term = announcement.term if self._host.is_term_plausible(announcement.term) else 0
+            self._host.step(CommitReported(term, announcement.index))
         boots = [
             evidence.boot
             for _, evidence in missing

@@ -91,12 +91,12 @@ def test_term_is_accepted_only_if_plausible() -> None:
     cluster = idle_cluster()
     raft, now = cluster.nodes[1], EARLIEST_PLAUSIBLE_MS + 1_000
     reached = now * MAX_TERMS_PER_MS
-    assert is_term_plausible(raft, TimeoutNow(reached), now)
-    assert not is_term_plausible(raft, TimeoutNow(reached + 1), now)
-    assert not is_term_plausible(raft, TimeoutNow((1 << 63) - 1), now)
+    assert is_term_plausible(raft, reached, now)
+    assert not is_term_plausible(raft, reached + 1, now)
+    assert not is_term_plausible(raft, (1 << 63) - 1, now)
     # Further elections remain possible even if the clock stops or goes back.
     cluster.receive(2, 1, VoteReply(reached, False, False, NO_MATCH))
-    assert is_term_plausible(raft, TimeoutNow(reached + 1), 0)
+    assert is_term_plausible(raft, reached + 1, 0)
     # The term space lasts for at least 200 years.
     assert (EARLIEST_PLAUSIBLE_MS + 200 * 365 * DAY) * MAX_TERMS_PER_MS < 1 << 63
 

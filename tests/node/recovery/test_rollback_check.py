@@ -12,6 +12,7 @@ from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine import identity as identities
 from lms_desktop.node.machine.boots import BootRecord, BootRegistry
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
+from lms_desktop.node.raft.types import CommitReported
 from lms_desktop.node.recovery import rollback_check
 from lms_desktop.node.recovery.rollback_check import RollbackCheck
 from lms_desktop.protocol.peers import GetRollbackEvidence, RollbackEvidence
@@ -46,7 +47,9 @@ class FakeHost:
             machines=lambda: [SimpleNamespace(number=WORKSTATION, active=True)],
             verify_announcement=lambda raw: raw and SimpleNamespace(term=3, index=20),
         )
-        self.step = lambda event: None
+        self.events: list[CommitReported] = []
+        self.step = self.events.append
+        self.max_term = 100
         self.restarted = asyncio.Event()
         parts: Any = SimpleNamespace(folder=folder, identity=IDENTITY), self, SimpleNamespace(latest=None)
         self.rollback_check = RollbackCheck(parts[0], parts[1], parts[2], self.restarted.set)
@@ -56,6 +59,9 @@ class FakeHost:
 
     def on_role_change(self, listener: Callable[[], None]) -> None:
         self._role_changed = listener
+
+    def is_term_plausible(self, term: int) -> bool:
+        return term <= self.max_term
 
     def check_boot(self, sender: int) -> BootRecord | None:
         self.boots.record_rollback(sender, b"an earlier disk's")
@@ -113,3 +119,18 @@ async def test_voter_keeps_its_vote_only_after_a_majority_rollback(
     await machine.rollback_check.close()
     assert machine.restarted.is_set() is catches_up
     assert identities.read_next_boot(tmp_path) == (WITH_MAJORITY.boot + 1 if catches_up else 1)
+
+
+@pytest.mark.parametrize(("max_term", "adopted_term"), [(3, 3), (2, 0)], ids=["plausible", "implausible"])
+@async_test
+async def test_announced_term_is_adopted_only_if_plausible(
+    tmp_path: Path, max_term: int, adopted_term: int
+) -> None:
+    timeouts = Timeouts(rollback_leader_wait_s=0, rollback_check_timeout_s=rollback_check.RETRY_DELAY_S)
+    ahead = RollbackEvidence(BOOT, IDENTITY.nonce, b"entry 20", majority_rolled_back=False)
+    machine = FakeHost(tmp_path, {WORKSTATION: ahead}, timeouts=timeouts)
+    machine.max_term = max_term
+    machine.rollback_check.start()
+    await eventually(lambda: not machine.health.is_checking_rollback)
+    await machine.rollback_check.close()
+    assert machine.events == [CommitReported(adopted_term, 20)]
