@@ -30,6 +30,7 @@ REQUIRED_EVENTS = (
     "corrupt segments detected",
     "corrupt disks",
     "disk rollbacks",
+    "elections among unequal disks",
     "entries pulled by learners",
     "entries rejected",
     "regressions detected",

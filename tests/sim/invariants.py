@@ -15,7 +15,7 @@ configuration is in the log.
 12. A leader's match index for a server is correct, unless that server has moved to a later term.
 
 Also: a node that slept through an election timeout listens before it campaigns; reads are linearizable
-(`oracle`); and a healthy leader is not deposed (`world`).
+(`oracle`); a healthy leader is not deposed, and one is elected among unequally slow disks (`world`).
 
 A rolled-back or wiped disk inevitably breaks 2, 10 and 12, so these are tracked afresh for that machine
 (`Node.memory`). The others must still hold.

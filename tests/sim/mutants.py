@@ -19,7 +19,7 @@ from lms_desktop.node.ledger.integrity import first_corrupt_index
 from lms_desktop.node.machine.boots import BootRecord, BootRegistry
 from lms_desktop.node.raft.configuration import ConfigurationHistory, validate_change
 from lms_desktop.node.raft.core import Raft
-from lms_desktop.node.raft.election import Election
+from lms_desktop.node.raft.election import Election, ElectionBackoff
 from lms_desktop.node.raft.log import RaftLog, _verify_and_truncate, reconcile_append
 from lms_desktop.node.raft.replica import DeferredMessages, MatchTracker, Replica
 from lms_desktop.node.raft.replication import Follower, Leader
@@ -95,26 +95,26 @@ RAFT_RULES: dict[str, Mutant] = {
             Change(Raft._accept_boot, "boot.boot <= current.boot", "False"),
             Change(BootRegistry.observe, "history.latest.supersedes(record)", "False"),
         ),
-        5,
+        2,
     ),
     "a read waits for a commit of the term": _mutant(
         Leader.read_index, "if commit < self.term_start_index:", "if False:"
     ),
-    "a read waits for a round of its own": _mutant(Leader.read_index, "self._round += 1", "pass", seed=14),
+    "a read waits for a round of its own": _mutant(Leader.read_index, "self._round += 1", "pass", seed=17),
     "no change before a commit of the term": _mutant(
-        Leader.propose_configuration, "if commit < self.term_start_index:", "if False:", seed=21
+        Leader.propose_configuration, "if commit < self.term_start_index:", "if False:", seed=26
     ),
     "only one change is pending at a time": _mutant(
         Leader.propose_configuration, "if configurations.index > commit:", "if False:"
     ),
     "a change adds or removes one voter": _mutant(
-        validate_change, "if len(changed) > 1:", "if False:", seed=8
+        validate_change, "if len(changed) > 1:", "if False:", seed=13
     ),
     "a configuration takes effect when appended": _mutant(
         Raft._on_configuration_changed, "if self._leader_state is not None:", "if False:"
     ),
     "truncating a configuration restores the previous one": _mutant(
-        ConfigurationHistory.truncate, "self._history[-1][0] >= from_index", "False"
+        ConfigurationHistory.truncate, "self._history[-1][0] >= from_index", "False", seed=11
     ),
     "a leader without a vote does not count itself": _mutant(
         Leader.reconfigure,
@@ -135,18 +135,21 @@ RAFT_RULES: dict[str, Mutant] = {
         Follower.on_install_segments, "self.fetch = position", "pass", seed=13
     ),
     "a stale fsync does not cover replaced entries": _mutant(
-        RaftLog._mark_unstable_after, "(seq, min(last_index, index))", "(seq, last_index)", seed=2
+        RaftLog._mark_unstable_after, "(seq, min(last_index, index))", "(seq, last_index)", seed=7
     ),
     "what was acknowledged is remembered": _mutant(
-        MatchTracker.get, "self._matches.get(machine, NO_MATCH)", "NO_MATCH", seed=8
+        MatchTracker.get, "self._matches.get(machine, NO_MATCH)", "NO_MATCH", seed=5
     ),
     "peers' boots are remembered": _mutant(
         BootRegistry.observe, "history.latest.supersedes(record)", "False", seed=4
     ),
     "a rolled-back disk cannot overtake a known boot": _mutant(
-        BootRecord.supersedes, " or other.confirmed_boot < self.confirmed_boot", "", seed=8
+        BootRecord.supersedes, " or other.confirmed_boot < self.confirmed_boot", "", seed=2
     ),
     "a resumed node listens before campaigning": _mutant(Raft.step, "self._on_stall(now)", "pass", seed=1),
+    "a failed election gives the next one more time": _mutant(
+        ElectionBackoff.on_new_term, "now + self._next_ms", "now", seed=6
+    ),
 }
 """One mutant for each rule that Raft implementations commonly get wrong."""
 
@@ -155,7 +158,7 @@ OUTSIDERS: dict[str, Mutant] = {
         Raft._on_append_reply, "sender not in self._leader_state.peers", "False"
     ),
     "vote replies from non-voters are ignored": _mutant(
-        Election.on_vote_reply, "if sender not in self._replica.configurations.voters:", "if False:", seed=5
+        Election.on_vote_reply, "if sender not in self._replica.configurations.voters:", "if False:", seed=3
     ),
     "only storage nodes can lead": _mutant(
         may_lead, "or registry.is_storage_node(machine)", "or True", seed=2
@@ -217,7 +220,7 @@ ROLLBACKS: dict[str, Mutant] = {
         MajorityRollbackDetector._claims, "self._is_majority(forked)", "True", seed=0, world=Catastrophe
     ),
     "a forged append never truncates committed entries": _mutant(
-        reconcile_append, " or conflict <= commit", "", seed=32, world=Catastrophe
+        reconcile_append, " or conflict <= commit", "", seed=11, world=Catastrophe
     ),
 }
 """Mutants of the defences against a majority rollback or a forger."""
@@ -243,7 +246,7 @@ FLOODS: dict[str, Mutant] = {
 CORRUPTION: dict[str, Mutant] = {
     "corrupt entries": _mutant(first_corrupt_index, "head != entry.head", "False"),
     "corrupt segment payloads": _mutant(
-        find_invalid_payload, "payload_hash(record.type, payload) != record.payload_hash", "False", seed=3
+        find_invalid_payload, "payload_hash(record.type, payload) != record.payload_hash", "False", seed=18
     ),
 }
 """Mutants of the checks for disk corruption."""

@@ -218,11 +218,12 @@ class StorageDisk(Disk):
         numbers = [n for n in range(min(self.base, max_index) // SEGMENT_ENTRIES) if n not in self.missing]
         if not numbers:
             return False
-        corrupt_file(
-            self._durable_files, f"{random.choice(numbers):06}{random.choice(_SEGMENT_SUFFIXES)}", random
-        )
-        self.has_corrupt_segment = True
+        self.corrupt_segment_number(random.choice(numbers), random)
         return True
+
+    def corrupt_segment_number(self, number: int, random: Random) -> None:
+        corrupt_file(self._durable_files, f"{number:06}{random.choice(_SEGMENT_SUFFIXES)}", random)
+        self.has_corrupt_segment = True
 
     def _segment_count(self) -> int:
         return self.base // SEGMENT_ENTRIES

@@ -2,9 +2,13 @@
 
 import subprocess
 import sys
+from itertools import count
+from random import Random
 
 import pytest
 
+from tests.sim.disk import SEGMENT_ENTRIES
+from tests.sim.storage_disk import StorageDisk
 from tests.sim.world import World
 
 
@@ -14,9 +18,27 @@ def test_a_seed_replays_exactly(seed: int) -> None:
     assert first == second
 
 
-@pytest.mark.parametrize("seed", [1974])
-def test_segment_is_repaired_before_any_peer_has_compacted_it(seed: int) -> None:
-    assert World(seed).run().counts["segments requested early"]
+def test_segment_is_repaired_before_any_peer_has_compacted_it() -> None:
+    """Few random runs reach this state, so it is set up in an idle cluster, after a run."""
+    world = next(world for world in map(World, count()) if isinstance(world.nodes[1].disk, StorageDisk))
+    world.run()
+    node = world.nodes[1]
+    disk = node.disk
+    assert isinstance(disk, StorageDisk)
+    world._heal()
+    world._advance(10_000)
+    number = disk.base // SEGMENT_ENTRIES
+    node._requested_segment = number
+    assert world._advance_until(lambda: disk.base > number * SEGMENT_ENTRIES, 10_000)
+    world._advance(2_000)
+    repaired = world.counts["segments repaired"]
+
+    node.crash()
+    disk.corrupt_segment_number(number, Random(0))
+    node.start()
+
+    assert world._advance_until(lambda: world.counts["segments repaired"] > repaired, 10_000)
+    assert world.counts["segments requested early"]
 
 
 def test_voter_catches_up_when_only_the_leader_knows_of_its_rollback() -> None:

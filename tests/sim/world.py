@@ -47,6 +47,11 @@ MAX_CLOCK_LEAD_MS = 170_000
 POLL_INTERVAL_MS = 50
 STABILITY_CHECK_PROBABILITY = 0.5
 """The fraction of seeds that end with a leader stability check."""
+UNEQUAL_DISKS_PROBABILITY = 0.5
+"""The fraction of seeds that end with an election among unequally slow disks."""
+SLOW_FSYNCS_MS = ((1_200, 1_200), (2_100, 2_100), (600, 2_400), (3_000, 3_300))
+"""The latency ranges of disks that stay slow. Each can outlast an election timeout."""
+SLOW_ELECTION_MS = 60_000
 CLONE_OFFSET = 100
 """A clone's address is its machine ID plus this offset."""
 
@@ -215,6 +220,8 @@ class World:
             raise InvariantError("all nodes converge", list(self.nodes.values()))
         if self._random.random() < STABILITY_CHECK_PROBABILITY:
             self._check_leader_stability()
+        if self._random.random() < UNEQUAL_DISKS_PROBABILITY:
+            self._check_election_among_unequal_disks()
         self._advance(max(MIN_DURATION_MS - self.now, 0))
         self.oracle.check_final_state()
         return self._report()
@@ -258,6 +265,25 @@ class World:
         self.counts["broken links tolerated"] += 1
         stays = is_leader(leader) and leader.raft.term == term
         require(stays, "a healthy leader stays", (leader, "led in term", term))
+
+    def _check_election_among_unequal_disks(self) -> None:
+        """Restart the leader, and require a commit while every majority needs a disk that stays slow."""
+        leader = self.oracle.leader()
+        if leader is None:
+            return  # A Byzantine voter's last message has caused an election.
+        voters = [self.nodes[machine] for machine in leader.raft.voters]
+        fast_count = self._random.randrange(quorum_size(len(voters)))
+        for node in self._random.sample(voters, len(voters) - fast_count):
+            node.fsync = self._random.choice(SLOW_FSYNCS_MS)
+        self.steward.paused = True
+        term = leader.raft.term
+        leader.crash()
+        can_stay_off = len(voters) > 2
+        if not can_stay_off or self._random.random() < 0.5:
+            leader.start()
+        has_committed = self._advance_until(lambda: self.checks.committed[-1].term > term, SLOW_ELECTION_MS)
+        require(has_committed, "a leader is elected among unequal disks", [(n, n.fsync) for n in voters])
+        self.counts["elections among unequal disks"] += 1
 
     def _client(self) -> None:
         if self.quiet:

@@ -58,6 +58,9 @@ def validate_change(old: Configuration, new: Configuration) -> None:
 class ConfigurationHistory:
     """The last committed configuration and any uncommitted ones after it.
 
+    The earlier ones are kept because a new leader may truncate an uncommitted change, which brings its
+    predecessor back into effect (§4.1).
+
     Attributes:
         current: The latest configuration. It takes effect when appended, not when committed.
         voters: Machine IDs of the current voters, in ascending order.
@@ -79,7 +82,10 @@ class ConfigurationHistory:
         return any(server in configuration.voters for _, configuration in self._history)
 
     def is_member(self, machine: int) -> bool:
-        """Return whether `machine` is in any retained configuration, or True if there is none yet."""
+        """Return whether `machine` is in any retained configuration, or True if there is none yet.
+
+        A joining machine has an empty log, and can learn the configuration only from a leader.
+        """
         configurations = [configuration for _, configuration in self._history if configuration.voters]
         return not configurations or any(
             configuration.server(machine) is not None for configuration in configurations
@@ -153,7 +159,11 @@ class MemberStatus:
 
 
 def target_voter_count(storage_node_count: int) -> int:
-    """Return the desired number of voters: 1, 3 or 5."""
+    """Return the desired number of voters: 1, 3 or 5.
+
+    An even number survives no more failures than the odd number below it, and needs one more computer to be
+    switched on.
+    """
     if storage_node_count < 3:
         return 1
     return 3 if storage_node_count < 5 else 5
@@ -180,6 +190,8 @@ def next_configuration(
     if with_learners != configuration:
         return with_learners
     promotable = [server for server in configuration.learners if statuses[server].is_promotable]
+    # Growing passes through an even number of voters, which is more fragile. So it starts only when the
+    # second new voter is ready to follow.
     needed = 2 if len(voters) % 2 and len(voters) < target else 1
     if vacancies and len(promotable) >= needed:
         return Configuration.of([*voters, promotable[0]], _without(configuration.learners, promotable[0]))
@@ -253,6 +265,7 @@ def _update_learners(
     eligible = [
         server
         for server, member in statuses.items()
+        # A computer that has only just come on is no better than the voter that it would replace.
         if member.is_promotable and (member.is_stable or not replacing)
     ]
     additions = [server for server in eligible if server.machine not in present]

@@ -34,7 +34,8 @@ a full timeout before campaigning.
 
 **Slow disks.** Keep stepping while a write is pending. A follower then answers heartbeats without
 acknowledging any entry, and an election waits for the vote to become durable. Once a write has been pending
-for `stuck_write_ms`, a follower falls silent, and a leader steps down unless it is the only voter.
+for `stuck_write_ms`, a follower falls silent, and a leader steps down unless it is the only voter. Elections
+that fail get more and more time, until it suffices for the other voters' disks (`ElectionBackoff`).
 
 **Compaction.** Committed, applied entries may be moved into segments. Make the segments durable, delete the
 rows and store the new base in one transaction, then step `Compacted`. The core itself reads only above the
@@ -147,6 +148,7 @@ class Raft:
         self._leader_state: Leader | None = None
         self._boots: dict[int, BootId] = {}
         self._settings = settings
+        # The last write requested. A step makes at most one, so during a step its write will be `_seq + 1`.
         self._seq = 0
         self._now = now
         self._update = Update()
@@ -218,6 +220,7 @@ class Raft:
         if now - self._now > self._settings.election_ms:
             self._on_stall(now)
         self._now = max(now, self._now)
+        # Before the events, because a `Persisted` among them removes the record of how long the write took.
         self._extend_election_for_disk()
         for event in events:
             self._handle_event(event)
@@ -265,10 +268,11 @@ class Raft:
             case CommitReported(term, index):
                 self._election.announced_commit = index
                 if self.log.last.index < index:
-                    safe_term = term if self.log.last.term >= term else term + 1
-                    self._become_follower(max(self.term, safe_term), None)
+                    self._become_follower(max(self.term, term), None)
+                    self._election.abstain(term)
 
     def _on_stall(self, now: int) -> None:
+        """Forgive the peers' silence: this process was suspended or starved, and so was not listening."""
         self._now = now
         self._election.record_leader_contact(now)
         if self._leader_state is not None:
@@ -307,6 +311,7 @@ class Raft:
                 self._election.campaign(now, self._seq + 1, pre_vote=True)
             return
         is_disk_stuck = self._disk.waited_ms(now) >= self._settings.stuck_write_ms
+        # A sole voter has no successor, so stepping down would gain nothing.
         eligible = self._election.is_eligible and not (is_disk_stuck and len(self.voters) > 1)
         if not eligible and leader_state.transferee is None:
             leader_state.transfer_leadership(None, now)
@@ -315,6 +320,8 @@ class Raft:
             if not eligible:
                 self._become_follower(self.term, None)
                 return
+        # CheckQuorum (§6.2). Followers that still hear this leader ignore vote requests, so a leader that
+        # cannot commit must step down before they can help to elect another.
         if leader_state.is_heartbeat_due(now) and not leader_state.has_quorum(now):
             self._become_follower(self.term, None)
 
@@ -332,6 +339,7 @@ class Raft:
             self._seq += 1
             update.seq = self._seq
             log.track_write(self._seq)
+        # A new commit index or peer's match alone does not force an fsync. Losing them breaks no promise.
         if update.seq or replica.commit_changed or replica.matches.is_dirty:
             matches = replica.matches.as_records()
             update.hard_state = HardState(election.term, election.voted_for, commit, replica.match, matches)
@@ -354,6 +362,7 @@ class Raft:
         if self._leader_state is not None:
             update.next_deadline = self._leader_state.deadline
         else:
+            # An idle follower must step this often, or `step` would mistake its own rest for a stall.
             update.next_deadline = min(election.deadline, self._now + self._settings.election_ms // 2)
         return update
 
@@ -366,6 +375,8 @@ class Raft:
     def _become_leader(self) -> None:
         self._leader_state = Leader(self.server, self.term, self._replica, self._settings, self._now)
         self._leader_state.reconfigure(self.configuration, self._now)
+        # Entries of earlier terms commit only along with one of this term (§3.6.2). Reads and membership
+        # changes wait for that too, and must not depend on a user happening to write.
         self.log.append_proposals(self.term, [(EntryType.NOOP, 0, b"")])
 
     def _on_configuration_changed(self) -> None:
@@ -397,6 +408,7 @@ class Raft:
                 self._reply_during_slow_write(machine, message)
             case TimeoutNow(term):
                 self._on_timeout_now(machine, term)
+        # `Election` may have stepped down on seeing a higher term, and it knows nothing of `Leader`.
         if self._leader_state is not None and self._election.role is not RaftRole.LEADER:
             self._leader_state = None
 
@@ -435,6 +447,7 @@ class Raft:
 
     def _on_timeout_now(self, sender: int, term: int) -> None:
         if term == self.term and self.leader == sender and self._leader_state is None:
+            # No pre-vote: the other voters still have a live leader, and it has asked for this election.
             self._election.campaign(self._now, self._seq + 1, pre_vote=False, transfer=True)
 
     # --- Leader ---
@@ -444,6 +457,7 @@ class Raft:
             self._replica.acknowledge(self.log.last.index)
         self._replica.commit_to(leader_state.quorum_index())
         self._update.read_states += leader_state.take_confirmed_reads()
+        # A leader that removes itself leads until that change commits, without counting itself (§4.2.2).
         is_removed = not leader_state.is_voter and not self.has_pending_configuration
         if is_removed:
             leader_state.force_heartbeat(self._now)
@@ -506,4 +520,5 @@ class Raft:
             if machine == self.leader:
                 self._election.on_leader_unreachable(self._now)
         elif machine in self._leader_state.peers:
+            # The batches in flight may be lost with the connection, and would keep the window full.
             self._leader_state.peers[machine].become_probe()

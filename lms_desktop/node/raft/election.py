@@ -45,10 +45,41 @@ class Campaign:
         return is_quorum(voters, self._granted)
 
 
+class ElectionBackoff:
+    """Extra time for an election that follows a failed one.
+
+    A vote is sent only once it is durable, and no server knows how slow the others' disks are. With a fixed
+    timeout, a server with a fast disk would start the next election before a slow voter could answer, for
+    ever. The timeout therefore doubles with each further term that has no leader. The first term gets no
+    extra time, so an ordinary failover is not delayed. Safety does not depend on any of this.
+
+    Attributes:
+        until: The election timeout starts to run no earlier than this time. It is set once per term, so
+            that neither a lost pre-vote nor a local stall repeats the whole wait.
+    """
+
+    def __init__(self, settings: RaftSettings) -> None:
+        self.until = DISTANT_PAST
+        self._next_ms = 0
+        self._election_ms = settings.election_ms
+        # An election waits for two writes in a row: the candidate's, then the voter's.
+        self._max_ms = 2 * settings.stuck_write_ms
+
+    def on_new_term(self, now: int) -> None:
+        self.until = now + self._next_ms
+        self._next_ms = min(2 * self._next_ms + self._election_ms, self._max_ms)
+
+    def on_leader_known(self) -> None:
+        self.until = DISTANT_PAST
+        self._next_ms = 0
+
+
 class Election:
     """The term, vote, role and election timer of one server. Times are monotonic milliseconds.
 
     Attributes:
+        voted_for: The machine that has this server's vote in `term`, or 0. Within a term it never changes
+            from one machine to another, and it is durable before anyone hears of it.
         must_sync: The term or vote changed. The core resets this after each step.
         regressed: Machines found to have lost acknowledged entries. The core drains this after each step.
     """
@@ -73,7 +104,10 @@ class Election:
         self.must_sync = False
         self.regressed: list[int] = []
         self._leader_contact_at = now  # A node that has just started also waits a full timeout.
+        # Once a term has had a leader, any other candidate in it has lost, or has forgotten that election
+        # with its disk. It gets no vote, even if this server has not cast one.
         self._term_had_leader = False
+        self._backoff = ElectionBackoff(settings)
         self._ignored_leader: tuple[int, int] | None = None
         self._campaign: Campaign | None = None
         self._server = server
@@ -103,7 +137,8 @@ class Election:
 
     def reset_timer(self, now: int) -> None:
         """Pick a new randomised election deadline. A sole voter campaigns immediately."""
-        self.deadline = now + self._election_ms + self._campaign_delay(self._election_ms)
+        start = max(now, self._backoff.until)
+        self.deadline = start + self._election_ms + self._campaign_delay(self._election_ms)
         if self._replica.configurations.voters == self._sole_voter and self.role is RaftRole.FOLLOWER:
             self.deadline = now if self._can_campaign else self.deadline
 
@@ -118,7 +153,8 @@ class Election:
         if self.leader is None or self.leader not in voters or self_id not in voters:
             return self._random.randrange(window_ms)
         slot_ms = window_ms // len(voters)
-        rank = voters.index(self_id) - (self.leader < self_id)  # `voters` is sorted.
+        rank = voters.index(self_id) - (self.leader < self_id)  # `voters` is sorted. The leader has no slot.
+        # The second half of each slot is left free, as a head start over the next follower.
         return rank * slot_ms + self._random.randrange(slot_ms // 2 + 1)
 
     def record_leader_contact(self, now: int) -> None:
@@ -132,7 +168,9 @@ class Election:
             self.term = term
             self.voted_for = 0
             self._term_had_leader = False
+            self._backoff.on_new_term(now)
             self.must_sync = True
+            # A waiting acknowledgement may be for entries that the new term's leader is about to replace.
             self._deferred.clear()
         if self.role is RaftRole.LEADER:
             self._leader_contact_at = DISTANT_PAST  # There is no leader left to protect from disruption.
@@ -158,8 +196,9 @@ class Election:
         if term > self.term or self.role is not RaftRole.FOLLOWER or self.leader is None:
             self.become_follower(term, sender, now)
         elif self.leader != sender:
-            return False
+            return False  # A term has one leader, so a second claim is forged or follows a rollback.
         self._term_had_leader = True
+        self._backoff.on_leader_known()
         self.record_leader_contact(now)
         return True
 
@@ -185,7 +224,7 @@ class Election:
     def campaign(self, now: int, vote_seq: int, *, pre_vote: bool, transfer: bool = False) -> None:
         """Start an election or a pre-vote. `vote_seq` is the sequence number of this step's write."""
         if not self._can_campaign:
-            self.become_follower(self.term, self.leader, now)
+            self.become_follower(self.term, self.leader, now)  # Restarts the timer, which has expired.
             return
         self_id = self._server.machine
         voters = self._replica.configurations.voters
@@ -196,11 +235,13 @@ class Election:
             self.term += 1
             self.voted_for = self_id
             self._term_had_leader = False
+            self._backoff.on_new_term(now)
             self.must_sync = True
         last = self._replica.log.last
         term = self.term + 1 if pre_vote else self.term
         request = RequestVote(term, pre_vote, transfer, last.index, last.term, self._replica.match)
         self._campaign = Campaign(request, vote_seq)
+        # A pre-vote promises nothing, so it needs no write. A real vote is counted in `on_persisted`.
         if pre_vote:
             self._campaign.record_vote(self_id)
         for machine in voters:
@@ -227,6 +268,8 @@ class Election:
         campaign = self._campaign
         if campaign is None or not campaign.is_new_vote(sender, reply):
             return False
+        # A voter that has lost entries may also have lost a vote in this term, and it has compared this log
+        # with a shorter one than it should have. Its vote proves nothing.
         if reply.match < self._replica.matches.get(sender):
             if not reply.pre_vote:  # A delayed pre-vote reply can legitimately carry an old match.
                 self.regressed.append(sender)
@@ -242,10 +285,20 @@ class Election:
             return False
         self.role = RaftRole.LEADER
         self.leader = self._server.machine
+        self._backoff.on_leader_known()
         self._campaign = None
         return True
 
     # --- Voting ---
+
+    def abstain(self, term: int) -> None:
+        """Durably use up this server's vote in `term`, in which it may have cast one and lost it.
+
+        The vote is recorded as one for itself. Nobody counts it, because a campaign always starts a new term.
+        """
+        if term == self.term and not self.voted_for:
+            self.voted_for = self._server.machine
+            self.must_sync = True
 
     def on_request_vote(self, sender: int, request: RequestVote, now: int) -> None:
         """Grant or reject a vote request.
@@ -270,7 +323,10 @@ class Election:
             if self.voted_for != sender:
                 self.voted_for = sender
                 self.must_sync = True
+            # Not after a pre-vote, or a server that cannot win could keep the others from campaigning.
             self.reset_timer(now)
+        # A granted pre-vote names the proposed term, which this server has not adopted, so that the candidate
+        # can match it to its campaign. A rejection tells the candidate if its term is behind.
         term = request.term if granted else self.term
         self._deferred.add(sender, VoteReply(term, request.pre_vote, granted, self._replica.match))
 

@@ -2,6 +2,11 @@
 
 Recent entries are cached in a bounded in-memory window; older ones are read from storage. Matching and
 committed entries are never truncated. Indexes start at 1.
+
+Raft identifies an entry by its index and term, which is sound only while every server is honest and keeps its
+disk. Here each entry also has a *head*, a hash chain over the log up to it. Different terms at one index are
+an ordinary conflict, which the leader wins. The same term with different heads cannot happen in Raft, so it
+is reported (`HashConflict`) and nothing is overwritten.
 """
 
 from __future__ import annotations
@@ -154,6 +159,7 @@ class RaftLog:
             self.last = self._entries[-1].position
         else:
             self._reset_window(self.position(from_index - 1))
+        # Storage needs to delete only what it was given. One write covers all the truncations of a step.
         if self.submitted_index >= from_index:
             self.submitted_index = from_index - 1
             self._truncate_from = (
@@ -176,6 +182,7 @@ class RaftLog:
         self.submitted_index = base.index
         self._install = self.base = base
         self._reset_window(base)
+        # Until the installation is durable, the disk has the old log, which is sure to match only this far.
         self._mark_unstable_after(commit)
 
     def _reset_window(self, last: Position) -> None:
@@ -220,7 +227,11 @@ class RaftLog:
             self.stable_index = writes.popleft()[1]
 
     def shrink_window(self, commit: int) -> None:
-        """Evict the older half of an oversized window, keeping uncommitted and unstable entries."""
+        """Evict the older half of an oversized window, keeping uncommitted and unstable entries.
+
+        An unstable entry may not be in storage yet, and `bytes_after` needs the uncommitted ones. Deleting
+        from the front of a list moves the rest, so it is done rarely and in bulk.
+        """
         size = self._end_offsets[-1] - self._evicted_bytes if self._end_offsets else 0
         if len(self._entries) > self._settings.window_entries or size > self._settings.window_bytes:
             self._evict(
@@ -282,9 +293,12 @@ def reconcile_append(
         return LogMismatch(log.last.index)
     previous = log.position(prev_index)
     if previous.term != append.prev_term and prev_index > commit:
+        # Committed entries match every later leader's, so one round trip finds a common point. The price is
+        # that some matching entries are sent again.
         return LogMismatch(commit)
     if previous.head != append.prev_head:
         return HashConflict(prev_index, previous.head, append.prev_head)
+    # A delayed or repeated append must not cut off later entries, which may have been acknowledged.
     matched = _count_matching(log, prev_index, entries)
     conflict = prev_index + matched + 1
     if matched < len(entries) and conflict <= log.last.index:
@@ -311,6 +325,7 @@ def reconcile_committed(
     if matched < len(entries) and conflict <= commit:
         return HashConflict(conflict, log.position(conflict).head, entries[matched].head)
     result = _verify_and_truncate(log, prev_index, entries, matched)
+    # Any peer may have relayed these entries, so a broken chain is no evidence against this log.
     return result if isinstance(result, LogMatch) else None
 
 
@@ -321,6 +336,7 @@ def _reconcile_below_base(
     base = log.base
     compacted = base.index - append.prev_index
     if len(append.entries) < compacted:
+        # Everything up to the base is committed, and so is in the leader's log too (Leader Completeness).
         return LogMatch((), None, base.index)
     at_base = append.entries[compacted - 1]
     remainder = structs.replace(
@@ -350,6 +366,7 @@ def _verify_and_truncate(
 ) -> LogMatch | HashConflict:
     """Verify the entries after the first `matched`, and truncate the log to make way for them."""
     new_entries = entries[matched:]
+    # Verification comes first, so that an invalid append deletes nothing.
     invalid = log.find_invalid_entry(log.position(prev_index + matched), new_entries) if new_entries else None
     if invalid is not None:
         entry, head = invalid

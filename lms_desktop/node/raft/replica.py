@@ -69,6 +69,7 @@ class MatchTracker:
 
     def merge(self, records: Sequence[VoterMatch], voters: Collection[int]) -> None:
         """Merge the matches reported by the leader, ignoring non-voters."""
+        # Every heartbeat carries the matches, and usually nothing has changed.
         if records != self._records:
             for record in records:
                 if record.machine in voters:
@@ -118,6 +119,7 @@ class Replica:
         state = stored.hard_state
         base = stored.base
         last = stored.last
+        # The stored commit index may lag, because it is saved lazily. Only committed entries are compacted.
         self.commit_index = max(state.commit, base.index)
         if self.commit_index > last.index:
             raise RaftError(f"committed entries {last.index + 1} to {self.commit_index} are missing")
@@ -127,7 +129,7 @@ class Replica:
         self.configurations = ConfigurationHistory(stored.history, self.commit_index)
         self.must_sync = False
         self.commit_changed = False
-        self.configuration_changed = True
+        self.configuration_changed = True  # The first update tells the host whom to connect to.
         self._configuration_of = configuration_of
 
     def commit_to(self, index: int) -> None:
@@ -140,6 +142,8 @@ class Replica:
 
     def acknowledge(self, index: int) -> None:
         """Advance this server's match to `index`, which must not precede the base."""
+        # Ordered by term first, as logs are in an election. A new leader may shorten this log, so the index
+        # alone could decrease on a healthy server.
         match = MatchIndex(self.log.position(index).term, index)
         if match > self.match:
             self.match = match
@@ -156,6 +160,7 @@ class Replica:
         result = reconcile_append(self.log, append, self.commit_index)
         if isinstance(result, LogMatch):
             self._append_matched(result)
+            # Entries beyond those that this append verified may be left over from a deposed leader.
             self.commit_to(min(append.commit, result.match_index))
         return result
 
@@ -165,6 +170,7 @@ class Replica:
         if event.commit < log.base.index:
             return None
         entries = event.entries
+        # The signed head vouches for the entries that lead up to it, and for none after it.
         proven = entries[: max(event.commit + 1 - entries[0].index, 0)] if entries else ()
         if proven and (proven[-1].index, proven[-1].head) == (event.commit, event.head):
             result = reconcile_committed(log, proven, self.commit_index)
@@ -254,7 +260,11 @@ class DiskProgress:
 
 
 class DeferredMessages:
-    """Outgoing votes and acknowledgements, held until the state they depend on is durable."""
+    """Outgoing votes and acknowledgements, held until the state they depend on is durable.
+
+    A message waits for every earlier write, even if its own step wrote nothing. The reply to a repeated
+    request makes the same promise as the first reply, whose write may still be pending.
+    """
 
     def __init__(self) -> None:
         self._current_step: list[tuple[int, Message]] = []

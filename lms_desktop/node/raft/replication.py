@@ -127,6 +127,8 @@ class Progress:
 
     def on_rejected(self, prev_index: int, hint: int) -> None:
         """Decrease `next_index` after a rejection, unless it is stale or segments are being downloaded."""
+        # Replies can be reordered. A rejection is stale if the peer has since acknowledged that entry, or if
+        # it does not answer the probe that is outstanding.
         if prev_index <= self.match_index or self.state is ProgressState.SEGMENTS:
             return
         if self.state is ProgressState.PROBE and prev_index != self.next_index - 1:
@@ -137,6 +139,7 @@ class Progress:
     def become_probe(self) -> None:
         """Discard in-flight batches and go back to probing for the peer's last matching entry."""
         self._reset_state(ProgressState.PROBE, False)
+        # A match index of 0 means unknown, and must not restart the peer from the beginning of the log.
         self.next_index = min(self.next_index, self.match_index + 1) if self.match_index else self.next_index
 
     def await_segments(self, base_index: int) -> None:
@@ -213,6 +216,7 @@ class Leader:
             if server != self._server
         }
         for machine in list(self.peers):
+            # A new incarnation of a machine has promised nothing, so it does not inherit the progress.
             if servers.get(machine) != self._servers[machine]:
                 del self.peers[machine]
         for machine in servers:
@@ -258,6 +262,7 @@ class Leader:
         """Return the highest index durable on a quorum, or 0 if that entry is from an earlier term."""
         matches = [peer.match_index if peer.is_intact else 0 for peer in self._voter_progress()]
         if self.is_voter:
+            # The leader sends entries before its own fsync (§10.2.1), so it counts only what is durable.
             stable = self._log.stable_index
             matches.append(stable)
             if stable >= self.term_start_index:  # Our own match was persisted in the same write.
@@ -352,7 +357,11 @@ class Leader:
         return batches
 
     def _schedule_commit_notice(self, commit: int, now: int) -> None:
-        """Keep a notice scheduled for as long as a peer has not been sent the commit index."""
+        """Keep a notice scheduled for as long as a peer has not been sent the commit index.
+
+        A user at a follower waits until it applies her command, and the next heartbeat would be late. The
+        short delay lets the next batch carry the index instead, if there is one.
+        """
         has_unsent_commit = any(
             peer.sent_commit < commit and peer.state is not ProgressState.SEGMENTS
             for peer in self.peers.values()
@@ -407,8 +416,9 @@ class Leader:
                 )
             size += len(payload)
         if self.transferee is not None:
-            return self._reject(RejectReason.TRANSFERRING)
+            return self._reject(RejectReason.TRANSFERRING)  # The target must be able to catch up.
         uncommitted_bytes = self._log.bytes_after(commit)
+        # With nothing uncommitted, any size is accepted. An oversized proposal could otherwise never be.
         if uncommitted_bytes and uncommitted_bytes + size > self._settings.max_uncommitted_bytes:
             return self._reject(RejectReason.BUSY)
         first = self._log.last.index + 1
@@ -421,6 +431,9 @@ class Leader:
         """Append a single-server membership change (§4.1) if it is safe to do so now."""
         if self.transferee is not None:
             return self._reject(RejectReason.TRANSFERRING)
+        # An earlier leader's uncommitted change may survive on another server, and its quorums need not
+        # overlap this one's. After a commit in this term, that server cannot win an election with it (Ongaro,
+        # "bug in single-server membership changes", raft-dev, 2015).
         if commit < self.term_start_index:
             return self._reject(RejectReason.TERM_NOT_COMMITTED)
         if configurations.index > commit:
@@ -441,6 +454,7 @@ class Leader:
         """
         if commit < self.term_start_index:
             return self._reject(RejectReason.TERM_NOT_COMMITTED)
+        # Only replies to messages sent after the read arrived prove that this server still led then.
         self._round += 1
         self._heartbeat_at = now
         self._pending_reads.append((self._round, context, commit))
@@ -543,6 +557,7 @@ class Follower:
         elif result:
             self._acknowledge_commit(sender, message.round, position.index)
         else:
+            # The rejection still counts as contact, so the leader keeps its quorum during a long download.
             self.fetch = position
             self._reply(sender, message.round, False, position.index, self._replica.commit_index)
 
@@ -569,6 +584,7 @@ class Follower:
         elif self._replica.configurations.is_voter(self._server):
             self._replica.acknowledge(self._replica.commit_index)  # Shows that no entries were lost.
         term = self._replica.log.last.term
+        # These entries came without a leader's message, and the term must never be behind the log's.
         if term > self._election.term:
             self._election.become_follower(term, None, now)
 
@@ -583,6 +599,7 @@ class Follower:
             return False  # A correct leader never refers to a future term.
         if not election.accept_leader(sender, message.term, now):
             return False
+        # The leader's records include this server's own match, which is how it learns of its rollback.
         was_intact = election.is_intact
         matches.merge(message.matches, self._replica.configurations.voters)
         if was_intact and not election.is_intact:

@@ -185,9 +185,8 @@ class CommitReported(Struct, frozen=True):
     A server whose log is shorter takes no part in elections until it has caught up, or until an index that
     it already has is reported.
 
-    It may also have lost its vote in `term`, so it skips that term. That is unnecessary if its log has an
-    entry of `term`, because no candidate of `term` has a log that is as up to date (§5.4.1). A server that
-    was merely off therefore does not depose the leader that it last followed.
+    It may also have lost its vote in `term`, so it abstains in that term. It does not move on to the next
+    term, because a server that was merely off would then depose a healthy leader with its first reply.
     """
 
     term: int

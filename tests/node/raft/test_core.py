@@ -27,14 +27,18 @@ from lms_desktop.node.raft.types import (
 )
 from lms_desktop.protocol.consensus import (
     MAX_VOTERS,
+    NO_MATCH,
     AppendEntries,
     AppendReply,
     EntryType,
     HardState,
+    MatchIndex,
     Message,
     Position,
+    RequestVote,
     Server,
     TimeoutNow,
+    VoteReply,
 )
 from lms_desktop.wire import decode, encode
 from tests.node.raft.cluster import Cluster, FixedTimeouts, configuration, server
@@ -462,12 +466,59 @@ def test_voter_that_missed_commits_of_its_leaders_term_causes_no_election() -> N
     assert [raft.term for raft in cluster.nodes.values()] == [term] * 3
 
 
-def test_voter_skips_a_reported_term_in_which_it_may_have_lost_its_vote() -> None:
+def test_voter_that_missed_a_change_of_leader_causes_no_election() -> None:
     cluster = Cluster()
-    cluster.partition(1, 2)
     cluster.elect(1)
-    leader = cluster.nodes[1]
+    cluster.stop(3)
+    cluster.favour(2)
+    cluster.start(1)  # The next morning, two of the three storage computers start first.
+    cluster.start(2)
+    leader = cluster.elect(2)
+    term = leader.term
+    cluster.start(3)
 
-    cluster.step(3, CommitReported(leader.term, leader.commit_index))
+    cluster.step(3, CommitReported(term, leader.commit_index))
+    cluster.run(3_000)
 
-    assert cluster.nodes[3].term == leader.term + 1
+    assert cluster.nodes[3].commit_index == leader.commit_index
+    assert [raft.term for raft in cluster.nodes.values()] == [term] * 3
+
+
+def is_vote_granted(cluster: Cluster, voter: int, candidate: int, term: int) -> bool:
+    """Restart the voter, so that only its disk counts, and request its vote for an up-to-date log."""
+    cluster.start(voter)
+    last = cluster.nodes[voter].log.last
+    request = RequestVote(term, False, True, last.index, last.term, MatchIndex(last.term, last.index))
+    cluster.receive(candidate, voter, request)
+    ((_, _, reply),) = cluster.take(VoteReply, source=voter)
+    return reply.granted
+
+
+@pytest.mark.parametrize("knows_term", [False, True])
+def test_voter_abstains_in_a_reported_term_in_which_it_may_have_lost_its_vote(knows_term: bool) -> None:
+    cluster = Cluster()
+    if knows_term:
+        cluster.receive(1, 3, VoteReply(5, False, False, NO_MATCH))
+
+    cluster.step(3, CommitReported(5, 10))
+
+    assert not is_vote_granted(cluster, voter=3, candidate=2, term=5)
+    assert is_vote_granted(cluster, voter=3, candidate=2, term=6)
+
+
+def test_report_of_a_term_keeps_the_vote_that_was_cast_in_it() -> None:
+    cluster = Cluster()
+    assert is_vote_granted(cluster, voter=3, candidate=2, term=5)
+
+    cluster.step(3, CommitReported(5, 10))
+
+    assert cluster.disks[3].hard_state.vote == 2
+
+
+def test_report_of_an_earlier_term_leaves_the_current_vote_free() -> None:
+    cluster = Cluster()
+    cluster.receive(1, 3, VoteReply(5, False, False, NO_MATCH))
+
+    cluster.step(3, CommitReported(4, 10))
+
+    assert is_vote_granted(cluster, voter=3, candidate=2, term=5)
