@@ -21,7 +21,8 @@ An extension is private, but includes a commitment that the student can open lat
 
 Readers recompute the context from the signed envelope. An item copied into someone else's submission
 therefore fails three checks: the context in the wrapped key, the key commitment and the associated data. The
-commitment also rules out a ciphertext that decrypts differently for two readers.
+commitment also rules out a ciphertext that decrypts differently for two readers, which Poly1305 alone allows:
+an author who chooses two keys can make one ciphertext valid under both.
 
 The staff of a course share an encryption key pair, which is rotated to a new generation when someone leaves.
 Each group in a course has its own key pair for its teaching assistants.
@@ -68,6 +69,8 @@ ENCRYPTED_CHUNK_BYTES: Final = CHUNK_BYTES + AEAD_OVERHEAD
 _SMALLEST_BUCKET = 256
 _LARGEST_STEP = 4_096
 _PADDING_MARKER = b"\x80"
+# Each use has its own tag, so that no hash, key or ciphertext is valid for another. Stored data depends on
+# these strings, so they keep their old wording.
 _ITEM_TAG = domain_tag("item")
 _COMMIT_TAG = domain_tag("item-key")
 _WRAPPED_KEY_TAG = domain_tag("slot")
@@ -122,6 +125,7 @@ def unpad(padded: bytes) -> bytes:
     Raises:
         DecryptionError: The padding is malformed.
     """
+    # The marker protects any zeros at the end of the plaintext itself.
     marked = padded.rstrip(b"\0")
     if not marked.endswith(_PADDING_MARKER):
         raise DecryptionError(translatable("The encrypted item has invalid padding."))
@@ -178,6 +182,7 @@ def wrap_item_key(key: bytes, recipient_public: bytes, context: EncryptionContex
     Raises:
         InvalidKeyError: The public key is invalid.
     """
+    # A sealed box has no associated data, so the context's hash goes inside it.
     return encrypt_box(recipient_public, key + tagged_hash(_WRAPPED_KEY_TAG, encode(context)))
 
 
@@ -196,6 +201,7 @@ def unwrap_item_key(
         raise DecryptionError(
             translatable("The wrapped key belongs to another item and may have been copied.")
         )
+    # Anyone can seal a box for a reader. Only the signed commitment shows that the author chose this key.
     if key_commitment(key, context) != commitment:
         raise DecryptionError(translatable("The wrapped key does not match the author's commitment."))
     return key
@@ -203,6 +209,7 @@ def unwrap_item_key(
 
 def encrypted_size(size: int) -> int:
     """Return the size in bytes, after encryption, of a file of `size` bytes."""
+    # An empty file has one chunk too, or removing all of a file's chunks would go unnoticed.
     return size + max(1, -(-size // CHUNK_BYTES)) * AEAD_OVERHEAD
 
 
@@ -224,6 +231,8 @@ class FileKey:
         if len(plaintext) > CHUNK_BYTES:
             raise ValueError(f"a chunk holds at most {CHUNK_BYTES} bytes, not {len(plaintext)}")
         position = _pack_chunk_position(number, last)
+        # The file may change before an upload resumes. A nonce from the position alone would then be reused
+        # for different plaintext, which reveals how the two differ.
         nonce = keyed_hash(self._key, _NONCE_TAG, position, plaintext)[:NONCE_BYTES]
         return encrypt(self._key, plaintext, _CHUNK_TAG + position, nonce)
 
@@ -319,6 +328,7 @@ class CourseKey(Record):
 
 
 def _verified_key_pair(seed: bytes, public: bytes) -> EncryptionKey:
+    """Nodes cannot check what was wrapped, so only the reader can notice that it is some other key."""
     if len(seed) == SEED_BYTES:
         key = EncryptionKey(seed)
         if key.public == public:

@@ -9,7 +9,8 @@ machine:
     key          BLAKE2b("LMS/v1/wrapping-key\\0" + Argon2id(passphrase, salt) + optional secret key (16))
 
 The Argon2id cost is authenticated, and checked against a minimum before derivation, to prevent downgrade
-attacks.
+attacks. Anyone with a copy of the ledger can guess passphrases offline, and no lockout can stop them. That is
+why passphrases are generated at random and not chosen.
 
 Bootstrap credentials:
 
@@ -19,7 +20,8 @@ Bootstrap credentials:
 
 An invitation code has seven words (77 bits). It can be used once, and only to publish the keys that the
 person's app generated. Publishing needs two signatures: the invitation key signs the envelope, and the new
-key signs a proof of possession.
+key signs a proof of possession. The second stops an invited person from publishing someone else's signing key
+as their own.
 
 The school's recovery key unwraps every course key. Its secret is 128 random bits, matching the security level
 of X25519, and its seed is BLAKE2b("LMS/v1/recovery\\0" + secret). It is printed as seven groups of five
@@ -138,7 +140,11 @@ class PersonKeys:
         return (self.encryption, *self.earlier)
 
     def successor(self) -> "PersonKeys":
-        """Generate the keys for a passphrase change, which can still decrypt whatever these can."""
+        """Generate the keys for a passphrase change, which can still decrypt whatever these can.
+
+        Wrapping the same keys again would not lock out someone who knows the old passphrase, because the
+        old wrapped keys remain in copies of the log.
+        """
         return PersonKeys(SigningKey.generate(), EncryptionKey.generate(), self.decryption_keys)
 
     def wrap_earlier(self) -> bytes:
@@ -302,6 +308,8 @@ def unwrap_person_keys(
             )
         ) from error
     params = KdfParams(record.memory_kib, record.passes)
+    # The cost is authenticated only by decrypting, which comes after paying it. A forged record must not be
+    # able to exhaust the memory first.
     params.validate()
     if record.uses_secret_key and not secret_key:
         raise SecretKeyRequiredError(translatable("Enter your secret key as well as your passphrase."))
@@ -368,6 +376,7 @@ def derive_invitation_key(cluster_id: bytes, code: str) -> SigningKey:
                 actual=len(code_words),
             )
         )
+    # A fast hash suffices for 77 random bits. The cluster ID makes each guess good for one school only.
     return SigningKey(tagged_hash(_INVITATION_TAG, cluster_id, " ".join(code_words).encode("ascii")))
 
 
@@ -416,6 +425,7 @@ class RecoveryKey:
     @property
     def text(self) -> str:
         """The printable form: seven groups, as in `XXXXX-XXXXX-...`."""
+        # 128 bits of secret and 12 of checksum fill the 28 characters exactly.
         number = int.from_bytes(self._secret, "big") << 12 | _checksum(self._secret)
         characters = to_base32(number, RECOVERY_KEY_GROUPS * (RECOVERY_GROUP_LENGTH - 1))
         groups = (
@@ -456,6 +466,8 @@ class RecoveryKey:
             data += group[:-1]
         number = from_base32(data)
         secret = (number >> 12).to_bytes(RECOVERY_BYTES, "big")
+        # A check character has five bits, so it misses one typo in 32. The checksum catches nearly all of
+        # those.
         if number & 0xFFF != _checksum(secret):
             raise RecoveryKeyError(
                 translatable("The recovery key contains a typo. Check each group against your printed copy.")
@@ -466,6 +478,8 @@ class RecoveryKey:
         return f"RecoveryKey({self.encryption!r})"
 
     def __reduce__(self) -> str:
+        # Otherwise the secret could be written to a pipe or a file by accident, along with an object that
+        # holds it.
         raise TypeError("Private keys cannot be pickled.")
 
 

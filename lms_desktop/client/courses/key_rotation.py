@@ -1,5 +1,8 @@
 """Rotate exposed course keys, and give them back to colleagues after a reset.
 
+Only an app can rotate a key, because nodes hold none. A key that someone outside the staff knows is therefore
+merely marked as exposed, and stays in use until a key holder's app replaces it.
+
 Automatic rotation never adds a reader. Whoever issues an invitation can redeem it, so a staff member who was
 reset gets the course key only when a key holder confirms that the new personal key is really theirs.
 """
@@ -118,6 +121,7 @@ async def is_key_safe(session: Session, course: int) -> bool:
         CannotDecryptError: The user does not hold the course key, or it was forged.
     """
     (row,) = await session.query(list_course_keys, course)
+    # Called for its error: the ledger cannot tell that a key was forged.
     await session.decryptor.course_key(course, row.generation)
     return not (row.is_exposed or row.is_provisional)
 
@@ -200,6 +204,7 @@ async def _list_unsettled_courses(session: Session) -> list[CourseKeyRow]:
 
 async def _can_rotate(session: Session) -> bool:
     queued = [item.kind for item in await session.outbox() if not item.state.is_settled]
+    # A rotation that is still queued is not in the tables yet, so its course could be rotated twice.
     return CourseRotateKey.KIND not in queued and (await session.status()).quorum
 
 
@@ -261,6 +266,7 @@ async def build_staff_change(
     kit = new_kit or (await session.query(get_course_kit, course))[0]
     recovery = Recipient(kit.generation, kit.encryption)
     course_key = await _next_generation(session, course, 0, newest[0], staff, recovery)
+    # Whoever knows the old course key can unwrap its groups' keys, so they are all replaced with it.
     parent = Recipient(course_key.number, course_key.public)
     group_keys = [
         GroupKeyGeneration(group, await _next_generation(session, course, group, key, staff, parent))
@@ -271,6 +277,7 @@ async def build_staff_change(
 
 
 def _admit(member: StaffAccessRow, approval: ColleagueApproval) -> StaffAccessRow:
+    # After another reset, the key may belong to someone other than the person whom the user confirmed.
     if member.encryption is None or member.key != approval.key:
         raise InvalidInputError(Outcome.WRONG_KEY.message, location=member.name)
     return replace(member, holds_key=True)

@@ -44,11 +44,13 @@ def open_key_chain(
         wrapped: By generation, a wrapped key and the reader's key that should unwrap it.
     """
     chain = KeyChain()
+    # Looked up by public key, because the keys that a repair recovers come without their generation numbers.
     by_public: dict[bytes, EncryptionKey] = {}
     for row, previous in zip_longest(generations, generations[1:]):
         published = CourseKey(cluster_id, owner, row.generation, row.public)
         key = by_public.get(row.public)
         try:
+            # The chain is tried first, so that only a key which no later one unwraps becomes a head.
             if key is None and row.generation in wrapped:
                 key = published.unwrap(*wrapped[row.generation])
                 chain.heads.append(key)
@@ -62,6 +64,7 @@ def open_key_chain(
                     row.predecessor, key, previous.public
                 )
         except InvalidDataError as error:
+            # A repair cannot remove a forged generation from the ledger, so that one still fails to open.
             if not row.is_repaired:
                 chain.error = error
     return chain

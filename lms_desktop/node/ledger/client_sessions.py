@@ -4,6 +4,10 @@ A client session is a numbered sequence of one author's commands (Ongaro's disse
 signed command with the next sequence number consumes that number, whether it is accepted or rejected. A
 duplicate gets the original outcome, a different command with a used number is rejected, and a command after a
 gap consumes nothing.
+
+A rejection consumes its number so that the commands queued behind it can proceed, and so that a retry cannot
+succeed after its author was told that it failed. Unlike in the dissertation, sessions never expire: a command
+can wait for weeks on a computer that is off, and must still be recognised as a duplicate.
 """
 
 import sqlite3
@@ -47,7 +51,7 @@ command, its envelope hash and the ID that it consumed.
 the original.
 """
 
-_MAX_SEQ: Final = 1 << 40
+_MAX_SEQ: Final = 1 << 40  # Only the upper bound of a binary search. No session gets near it.
 
 
 class EntryOutcome(Struct, frozen=True, gc=False):
@@ -189,6 +193,7 @@ class ClientSessions:
         if envelope.seq > expected:
             return Outcome.SEQ_GAP
         original = self.outcome(envelope.author, envelope.client_session, envelope.seq)
+        # The ID alone is not enough, or a different command would be told that it had succeeded.
         if original is not None and original.envelope_hash == hash_of_envelope:
             return original
         return Outcome.SEQ_USED
@@ -198,7 +203,10 @@ class ClientSessions:
         self._db.execute("INSERT INTO ledger_duplicates VALUES (?, ?)", (index, first))
 
     def with_duplicates(self, entries: Collection[int]) -> list[int]:
-        """Return these log indexes plus those of all other copies of the same commands, sorted."""
+        """Return these log indexes plus those of all other copies of the same commands, sorted.
+
+        A retried command is in the log more than once, and an erasure must remove every copy.
+        """
         self.flush()
         indexes = set(entries)
         for index in entries:
@@ -240,9 +248,12 @@ class ClientSessions:
             (author, session_id),
         ).fetchone()
         if row is None:
+            # No row yet: a session is stored only once it consumes a number, which takes a valid signature.
             return _SessionState(None, 0)
         (number,) = row
         self.flush()
+        # The index starts with `seq`, so it cannot give one session's maximum. Consumed numbers have no gaps,
+        # so a binary search over single lookups finds it.
         next_seq = bisect_left(range(_MAX_SEQ), True, key=lambda seq: not self._is_consumed(number, seq))
         return _SessionState(number, next_seq)
 

@@ -2,6 +2,8 @@
 
 A purged command is replaced by its erased form (`trust.envelope.ErasedPayload`). If it left rows in the
 tables, as an accepted command or a recorded rejection, that includes a tombstone from which to replay it.
+The entry cannot simply be deleted: every later head depends on its hash, and a node that replays the log must
+reach the same tables and digest as one that saw the content.
 
 Other local copies of the command differ between machines, so they are tracked outside the replicated tables
 and deleted by `PurgeCleaner`:
@@ -96,6 +98,7 @@ class OldEntries:
 
     def take(self, indexes: Collection[int]) -> dict[int, Entry]:
         """Return and forget these entries, or raise `EntriesMissingError` unless all have been supplied."""
+        # All or nothing, so that the purge can be retried from the start.
         self.missing = set(indexes) - self._entries.keys()
         if self.missing:
             raise EntriesMissingError
@@ -171,10 +174,13 @@ class LogHistory:
         self._unerased.add(index)
         if manifests := referenced_blobs(envelope):
             self._manifests[index] = b"".join(manifests)
+        # The outcome goes into the erased form, because it cannot be computed again without the content.
         recorded = self._client_sessions.outcome_at(index)
         tombstone = None
+        # A duplicate has the original's code but wrote no rows, so it needs no tombstone.
         is_accepted = not recorded.code and self._client_sessions.is_original(envelope, index)
         if is_erasable(envelope.kind) and (is_accepted or is_recorded_rejection(self._db, index)):
+            # Attestations are erased too, so the tombstone keeps what the rules learnt from them.
             times = attested_times(self._db, self._cluster_id, recorded.envelope_hash, attestations)
             body = without_content(decode(COMMAND_SPECS[envelope.kind].command, envelope.body)).body()
             arrival = attested_arrival(self._db, self._cluster_id, recorded.envelope_hash, attestations)
@@ -270,6 +276,7 @@ class PurgeLookahead:
         def is_named() -> bool:
             return any(self._purge_indexes.get((kind, erased.envelope_hash), 0) > index for kind in authors)
 
+        # Consecutive erased entries share one scan, or a replay would read the log again for each of them.
         if not self._scan_start <= index <= self._scan_end:
             self._purge_indexes.clear()
             self._last_erasure = 0
@@ -279,6 +286,7 @@ class PurgeLookahead:
         return is_named()
 
     def _scan(self) -> None:
+        # An uncommitted purge may yet be truncated, so it justifies nothing.
         stop = min(self._log.commit_index, self._scan_end + MAX_SCAN_ENTRIES)
         while self._scan_end < stop:
             entries = self._log.entries(self._scan_end + 1, stop + 1, _READ_BYTES)

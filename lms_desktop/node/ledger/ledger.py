@@ -5,9 +5,13 @@ and attestations are checked before the school's rules apply it. The outcome, st
 are written in the host's transaction, which this module never begins or commits. The result depends only on
 the entries, so all replicas have identical tables.
 
-An invalid command is recorded as a no-op and never stops a node. The ledger halts only on a broken hash
+Every node repeats these checks, because Raft only agrees on the order of entries: a leader can append
+anything, but it cannot sign for a teacher.
+
+An invalid command is recorded as a no-op and never stops a node. A committed entry cannot be removed, so one
+that raised an error would stop every node, again at each restart. The ledger halts only on a broken hash
 chain, another school's genesis, a disaster recovery that no administrator signed, or rules newer than this
-program.
+program. To carry on in those cases would give this node different tables from its peers'.
 """
 
 import contextlib
@@ -61,7 +65,11 @@ _PROGRAMMING_ERRORS: Final = (
     ValueError,
     sqlite3.IntegrityError,
     sqlite3.InterfaceError,
-)  # environmental errors, such as a full disk, are left to the host
+)
+"""Errors that depend only on the command and the tables, so that every node records the same no-op.
+
+An error of one computer, such as a full disk, must never become an outcome. It is left to the host.
+"""
 _NO_EFFECTS: Final = effects_hash(())
 _RESTART: Final = int(EntryType.RESTART)  # plain ints: enum lookups and flag operations are slow
 _SIGNED_TYPES: Final = frozenset((COMMAND_ENTRY_TYPE, _RESTART))
@@ -255,6 +263,7 @@ class Ledger(LedgerView):
                     break
                 results.append(result)
                 changes = int(result.changes)
+                # At once, because the very next entry may be signed with a key that this one revoked.
                 if changes & _PRINCIPAL_CHANGES:
                     self._authors.invalidate()
                 if changes & _MACHINE_CHANGES:
@@ -294,9 +303,12 @@ class Ledger(LedgerView):
             head = parsed.head_after(self.head, entry.index, entry.term, entry.timestamp)
         else:
             head = entry_head(self.head, entry.index, entry.term, entry.type, entry.timestamp, entry.payload)
+        # Raft checked the chain on arrival, but the entry may have been read back from the disk since.
         if head != entry.head:
             self.halt_on_corruption(entry.index)
             return None
+        # The rules' only clock is the log's, so that a replay judges every deadline the same way. Only
+        # `clock_correction` may set it back.
         if entry.timestamp > self.timestamp:
             self.timestamp = entry.timestamp
         if entry.index == 1:
@@ -374,6 +386,8 @@ class Ledger(LedgerView):
         envelope = parsed.envelope
         if envelope is None:
             if parsed.erased is not None:
+                # An erased command has no signature. Without its purge, a peer could pass off anything as
+                # one.
                 if not self._is_purged(entry, parsed.erased):
                     self.blocked_index = entry.index
                     return None
@@ -386,6 +400,7 @@ class Ledger(LedgerView):
             return self._reject(entry, parsed, Outcome.UNKNOWN_AUTHOR)
         if not self._signatures.is_signed(self._require_cluster_id(), parsed, author.public):
             return self._reject_signature(entry, parsed, envelope)
+        # After the signature, so that nobody else can use up an author's sequence numbers.
         sequence_check = self._client_sessions.check_sequence(envelope, parsed.envelope_hash)
         if isinstance(sequence_check, FinalOutcome):
             self._client_sessions.record_duplicate(entry.index, sequence_check.index)
@@ -418,7 +433,11 @@ class Ledger(LedgerView):
         )
 
     def _reject_signature(self, entry: Entry, parsed: ParsedCommand, envelope: Envelope) -> EntryOutcome:
-        """Reject a command that its author's current key did not sign. Record it if a former key did."""
+        """Reject a command that its author's current key did not sign. Record it if a former key did.
+
+        Such a command may be real work that waited on a computer while its author's keys were reset, or a
+        forgery with a stolen key. Only a person can tell, so it is kept but does not take effect.
+        """
         if not self.is_signed_by_any_key(envelope):
             return self._reject(entry, parsed, Outcome.BAD_SIGNATURE)
         context = self._context(entry, parsed, envelope)
@@ -450,6 +469,8 @@ class Ledger(LedgerView):
     ) -> EntryOutcome | None:
         """Apply a command with a valid signature and sequence number. Raises `_RuleCrashError`."""
         try:
+            # Raft changes its voters at a RESTART entry and the tables change epoch at a recovery command.
+            # Accepting either without the other would make them disagree.
             if self._is_recovery(envelope.kind) != (entry.type == _RESTART):
                 result = rules.rejection_result(context, envelope.kind, Outcome.INVALID)
                 return self._finish_command(entry, parsed, envelope, result)
@@ -611,6 +632,8 @@ class Ledger(LedgerView):
     ) -> EntryOutcome:
         """Store the outcome and extend the state digest. Only a final outcome consumes a sequence number."""
         code = result.code
+        # Equal heads show that two nodes have the same log. Equal digests show that their rules also reached
+        # the same outcomes.
         self.digest = next_digest(self.digest, entry.index, code, hash_of_effects)
         command_id = NO_COMMAND_ID
         hash_of_envelope = b""

@@ -2,7 +2,8 @@
 
 A command is proposed once it is on disk and enough storage nodes have its blob, if any. Pending commands are
 proposed again at every leader change and after a timeout, with exponential backoff. Client sessions
-deduplicate them, so each takes effect once.
+deduplicate them, so each takes effect once. The outcome is read from the local ledger and never from a reply,
+because a leader can crash between committing and replying, and a peer could lie.
 
 A session cannot advance past a missing command. A command after a gap is therefore rejected on submission, or
 expires if it reaches the outbox anyway.
@@ -156,6 +157,7 @@ class OutboxDispatcher:
         envelope = _parse_command(raw)
         queued_ms = self.order.queue_time(envelope.author, self._host.clock.utc_ms())
         item = Item(envelope, manifest, label, queued_ms)
+        # An app repeats a request whose answer it missed. Most accepted items have left the outbox by then.
         existing = self._outbox.items.get(item.key) or self._with_known_outcome(item)
         if existing is not None:
             if existing.envelope.raw != raw:
@@ -188,7 +190,11 @@ class OutboxDispatcher:
             )
 
     def drop(self, raw: bytes) -> asyncio.Future[Item]:
-        """Replace a pending item with a `Void` signed by its author. Returns and raises like `submit`."""
+        """Replace a pending item with a `Void` signed by its author. Returns and raises like `submit`.
+
+        Deleting the item would leave a gap that blocks its session, and a copy of it might commit anyway.
+        The void has the same ID, so the log decides which of the two takes effect.
+        """
         envelope = _parse_command(raw)
         existing = self._outbox.items.get((envelope.author, envelope.client_session, envelope.seq))
         if envelope.kind != Void.KIND or existing is None or not existing.is_pending:
@@ -311,6 +317,7 @@ class OutboxDispatcher:
 
     def _on_leader_change(self) -> None:
         """Propose every pending item again."""
+        # The old leader's uncommitted entries may have been discarded, and nothing reports which ones were.
         for key, queue in self._queues.items():
             queue.rewind()
             queue.retry_delay_s = self._host.timeouts.proposal_retry_s
@@ -368,6 +375,7 @@ class OutboxDispatcher:
                 for item in list(queue.items.values()):
                     self._settle(item, True, Outcome.SEQ_GAP, self._ledger.applied, self._ledger.timestamp)
                 continue
+            # A queue whose first item has not been proposed yet has no outcome to wait for.
             is_overdue = queue.proposed_at < now - queue.retry_delay_s and queue.next_seq != min(queue.items)
             if is_overdue and not self._proposals.is_forwarding:
                 queue.retry_delay_s = min(2 * queue.retry_delay_s, self._host.timeouts.proposal_retry_max_s)
@@ -396,6 +404,8 @@ class OutboxDispatcher:
             item = self._outbox.items.get((outcome.author, outcome.client_session, outcome.seq))
             if item is None or not item.is_pending or not self._is_queued(item):
                 continue
+            # Anyone can put a badly signed command with this item's ID into the log. A failure that consumes
+            # no ID therefore counts only if it is about these very bytes.
             is_own = outcome.envelope_hash == envelope_hash(item.envelope.raw)
             if outcome.final or (is_own and outcome.code in _PERMANENT_FAILURES):
                 self._settle(item, is_own, outcome.code, entry.index, entry.timestamp)
@@ -408,7 +418,7 @@ class OutboxDispatcher:
         for item in list(queue.items.values()):
             outcome = self._ledger.outcome(*item.key)
             if outcome is None:
-                break
+                break  # A session's IDs are consumed in order.
             is_own = outcome.envelope_hash == envelope_hash(item.envelope.raw)
             self._settle(item, is_own, outcome.code, outcome.index, outcome.timestamp)
 
@@ -417,6 +427,7 @@ class OutboxDispatcher:
         first = min(queue.items)
         now = self._host.clock.monotonic_ms()
         has_gap = self._ledger.next_seq(*key) < first
+        # Without a leader, or while catching up, the predecessor may have committed unseen by this node.
         if not has_gap or self._is_behind or self._host.leader is None:
             queue.gap_since_ms = None
             return False
@@ -447,6 +458,7 @@ class OutboxDispatcher:
         if item.code:
             self._reject(item)
         elif item.manifest is not None:
+            # The item stays, because committing did not require every storage node to have its blob.
             item.state = ItemState.ACCEPTED
             self._outbox.update(item)
             self._replicator.replicate(item, self._on_blob_replicated)

@@ -65,6 +65,7 @@ class HintedHandoff:
     ) -> None:
         folder = outbox.folder / HANDOFF_DIR
         folder.mkdir(mode=0o700, exist_ok=True)
+        # A separate outbox, so that other computers' items cannot use up the room for work written here.
         self._held = Outbox.open(folder, now_ms=host.clock.utc_ms)
         self._host = host
         self._ledger = host.ledger
@@ -80,6 +81,7 @@ class HintedHandoff:
             proposals,
             replicator,
             lambda item: None,
+            # The missing predecessor may be on a computer that is merely off, so wait far longer than usual.
             gap_timeout_ms=host.timeouts.handoff_retention_ms,
         )
         self._receiving: dict[CommandKey, Envelope] = {}
@@ -126,6 +128,7 @@ class HintedHandoff:
             downloading = 0  # These peers count as copies, or every peer would download a slow blob.
             for machine in self._transport.online_peers():
                 has_enough = len(item.copies) + downloading >= HANDOFF_COPIES
+                # A void must reach every holder of the original (`recalled`), who would otherwise propose it.
                 if machine in item.copies or (has_enough and machine not in item.recalled):
                     continue
                 try:
@@ -165,6 +168,7 @@ class HintedHandoff:
         if held is not None and held.envelope.raw != envelope.raw:
             if envelope.kind != Void.KIND or not held.is_pending:
                 raise PeerError("seq_used", "A different command with this ID is already held")
+            # `_validate` has checked the signature, here and below.
             await self._held.save(item, lambda: True, replaces=held)
             self._dispatcher.cancel(held)
             return True
@@ -173,8 +177,10 @@ class HintedHandoff:
         if item.key in self._receiving:
             return False
         self._check_limits(envelope)
+        # Reserved before the first wait, so that concurrent requests count towards the limits.
         self._receiving[item.key] = envelope
         try:
+            # The blob comes first: a copy that is reported as stored must be complete without the sender.
             if manifest is not None and not await self._try_fetch(envelope, manifest, sender.machine):
                 return False
             await self._held.save(item, lambda: True)
@@ -198,9 +204,11 @@ class HintedHandoff:
     async def _try_fetch(self, envelope: Envelope, manifest: bytes, source: int) -> bool:
         """Download the blob from the sender. Return False if it is still in progress."""
         raw = await self._swarm.fetch_manifest(manifest, lambda: [source])
+        # The limits were checked against the declared size.
         if Manifest.decode(raw).total_size > _total_blob_size([envelope]):
             raise PeerError("too_large", "The blob is larger than the command declares")
         transfer = self._swarm.start(manifest, lambda: [source])
+        # Answer before the sender's request times out. The download continues, and the sender asks again.
         await asyncio.wait({transfer.task}, timeout=REQUEST_TIMEOUT_S / 2)
         if not transfer.task.done():
             return False
@@ -234,6 +242,7 @@ class HintedHandoff:
             await self._held.erase(finished)
             self._discard(blobs)
         self._seen = set(self._held.items)
+        # The author's computer goes first. If it is still on, proposing the copies would only add duplicates.
         if leader_known_s >= self._host.timeouts.handoff_delay_s:
             self._dispatcher.resume()
 

@@ -3,6 +3,11 @@
 An item is fsynced to `outbox.db` before the user is told that it is saved, so it survives app and node
 crashes and a ledger rebuild. Writes use group commit: the next batch fills while the writer thread fsyncs.
 Receipts are stored here too.
+
+Only what cannot be derived again waits for the disk: a new item, a receipt, or a change passed to `sync`.
+Other changes of state are written lazily. If a crash loses one, the item is pending again, and the dispatcher
+finds its outcome in the ledger. A new item enters `items` only after its fsync, so nothing that a crash could
+still lose is ever proposed.
 """
 
 import asyncio
@@ -36,6 +41,7 @@ RECEIPTS_PER_PAGE = 16
 """This many receipts of the maximum size fit in one message."""
 FINISHED_RETENTION_MS = 7 * 86_400_000
 FLUSH_DELAY_S = 0.2
+"""Lazy changes wait this long, so that many of them share one fsync."""
 RETRY_DELAY_S = 2.0
 
 TraceHook = Callable[[str], None]
@@ -80,8 +86,9 @@ class Outbox:
         self._now_ms = now_ms
         self._is_steady_for = is_steady_for
         self.trace = trace
+        # One thread runs every statement, so a read or an erasure cannot overtake a write that it follows.
         self._writer = ThreadPoolExecutor(1, "outbox")
-        self._changed: dict[CommandKey, Item | None] = {}
+        self._changed: dict[CommandKey, Item | None] = {}  # None means that the row is to be deleted.
         self._receipts: dict[CommandKey, tuple[bytes, bool]] = {}
         self._pending: dict[CommandKey, _PendingSave] = {}
         self._unwritten: list[_PendingSave] = []
@@ -143,8 +150,10 @@ class Outbox:
             return pending.future
         if self.items.get(key) is not replaces:
             raise _seq_used_error()
+        # A void is exempt from the limits, so that a user can still cancel items when the outbox is full.
         if replaces is None:
             self._check_limits(item.envelope)
+        # Counted before the write, or saves in the same batch could exceed the limits together.
         self._bytes += len(item.envelope.raw)
         future: asyncio.Future[Item] = asyncio.get_running_loop().create_future()
         self._pending[key] = new = _PendingSave(item, replaces, verify_signature, future)
@@ -205,6 +214,8 @@ class Outbox:
 
     def update(self, item: Item) -> None:
         """Persist an item's state lazily. A lost update is harmless, as the ledger has the outcome."""
+        # A void has the key of the item that it replaces. Comparing identities keeps a late update of the old
+        # item from overwriting the void, or from bringing back an item that was removed.
         if self.items.get(item.key) is item:
             self._changed[item.key] = item
             self._schedule_flush()
@@ -230,6 +241,7 @@ class Outbox:
         """
         item.finished_ms = self._now_ms()
         self.update(item)
+        # After a jump of the clock, every item would look old.
         if self._is_steady_for(FINISHED_RETENTION_MS):
             for other in self._finished_items():
                 is_old = abs(item.finished_ms - (other.finished_ms or 0)) > FINISHED_RETENTION_MS
@@ -337,6 +349,7 @@ class Outbox:
         self._changed = {}
         waiters = self._waiters
         self._waiters = []
+        # Receipts stay in memory until they are on disk, so that a failed write retries them.
         receipts = dict(self._receipts)
         rows = [item.to_row() for item in changed.values() if item is not None]
         deleted = [key for key, item in changed.items() if item is None]
@@ -355,7 +368,7 @@ class Outbox:
             self._on_write_error(new, changed, waiters, error)
         else:
             for key, value in receipts.items():
-                if self._receipts.get(key) is value:
+                if self._receipts.get(key) is value:  # A newer one may have arrived during the write.
                     del self._receipts[key]
             for entry, is_verified in zip(new, verified, strict=True):
                 self._resolve(entry, None if is_verified else _bad_signature_error())
@@ -374,6 +387,7 @@ class Outbox:
         key = new.item.key
         del self._pending[key]
         old = new.replaces
+        # The original may have got its outcome while the void was being written.
         if error is None and old is not None and not (old.is_pending and self.items.get(key) is old):
             error = OutboxError(
                 "too_late", translatable("This item is no longer pending and cannot be cancelled")
@@ -385,6 +399,7 @@ class Outbox:
             self._changed.pop(key, None)  # a stale update of the replaced item
         else:
             self._bytes -= len(new.item.envelope.raw)
+            # A void that came too late has already overwritten the original's row.
             self._changed[key] = self.items.get(key)
         if not new.future.done():
             if error is None:
@@ -416,7 +431,7 @@ class Outbox:
             if not future.done():
                 future.set_exception(reason)
         for key, item in changed.items():
-            self._changed.setdefault(key, item)
+            self._changed.setdefault(key, item)  # A change made during the failed write is newer.
         if (self._changed or self._receipts) and self._flush_timer is None:
             self._flush_timer = asyncio.get_running_loop().call_later(RETRY_DELAY_S, self._start_flush)
 
@@ -458,6 +473,7 @@ class Outbox:
             self._db.executemany(
                 f"DELETE FROM {table} WHERE author = ? AND client_session = ? AND seq = ?", keys
             )
+        # The write-ahead log still has earlier versions of the deleted rows' pages.
         self._db.execute("PRAGMA wal_checkpoint(TRUNCATE)")
 
 

@@ -43,37 +43,55 @@ from lms_desktop.tutor.retrieval.text_analysis import (
 
 MAX_QUESTION_CHARS: Final = 2_000
 
-_CALIBRATION_PERCENTILE: Final = 97
-_BASELINE_LOGIT: Final = 0.0  # highest logit at that percentile among the training courses
-_MAX_THRESHOLD_OFFSET: Final = 1.5  # off-topic questions score higher in larger courses
-_TOP_K: Final = 5
-_MIN_CONFIDENCE: Final = 0.5  # probability at which a prediction is accepted
-_RECORD_INTENT_MASK: Final = np.array([intent.value in RECORD_LOOKUP_REASONS for intent in INTENTS])
-_RECORD_THRESHOLDS: Final = 0.75, 0.85
-"""The probability needed to treat a message as a lookup of school records, such as a due date or grade.
+# The constants below are set by hand, unlike the fitted weights further down. Check a change against the
+# questions in `tests/tutor/evaluation`.
 
-The first value applies if the message does not match the course's materials, and the second if it does.
-"""
-_DISTRESS_THRESHOLD: Final = 0.2
-_MAX_FOLLOW_UP_WORDS: Final = 8  # longer questions are self-contained unless they refer back
-_MIN_INTENT_WORDS: Final = 4  # shorter questions ("but why") take their intent from the context
+# Calibration. Off-topic questions score higher in a larger course, where some sentence resembles almost
+# anything. The threshold rises by as much as this percentile of the background set exceeds the baseline.
+_CALIBRATION_PERCENTILE: Final = 97
+_BASELINE_LOGIT: Final = 0.0  # The highest logit at that percentile among the training courses.
+_MAX_THRESHOLD_OFFSET: Final = 1.5  # A course may really cover the background's topics, and needs answers.
+
+_MIN_CONFIDENCE: Final = 0.5  # A prediction is acted on once it is at least as likely as not.
+
+# Lookups of school records, such as a due date or a grade. A lookup replaces the answer from the materials,
+# so it needs more confidence if they match the message too.
+_RECORD_INTENT_MASK: Final = np.array([intent.value in RECORD_LOOKUP_REASONS for intent in INTENTS])
+_RECORD_PROB_OFF_TOPIC: Final = 0.75
+_RECORD_PROB_ON_TOPIC: Final = 0.85
+_LATE_PROB: Final = 0.6  # "until friday?" also matches the syllabus, but is a request for more time.
+
+_DISTRESS_PROB: Final = 0.2
+"""From this probability on, a message may be a call for help. It then keeps its own intent, however short it
+is, and its distress counts against its being schoolwork."""
+
+# Follow-ups. The previous question helps with "why is that", but misleads on a new topic.
+_MAX_FOLLOW_UP_WORDS: Final = 8  # Longer questions are self-contained, unless they refer back.
+_MIN_INTENT_WORDS: Final = 4  # Shorter questions ("but why") take their intent from the context.
 _REQUEST_INTENTS: Final = [INTENTS.index(label) for label in (Intent.REPHRASE, Intent.HOMEWORK, Intent.LATE)]
 """The intents that a short message, such as "another hint", keeps instead of taking the previous one's."""
-_LATE_THRESHOLD: Final = 0.6  # "until friday?" also matches the syllabus, but is a request for more time
-_OWN_TOPIC_SIMILARITY: Final = 0.58  # "an example of a for loop" does not continue the previous topic
-_OWN_TOPIC_LEXICAL_SCORE: Final = 0.25
-_TOPICLESS_REPHRASE_PROB: Final = 0.25
-_CLEAR_HOMEWORK_PROB: Final = 0.75
-_UNCLEAR_HOMEWORK_LOGITS: Final = -1.0, 1.5
-"""The relevance logit needed to give a hint for a message that only probably asks for a solution.
+_CONTEXT_WEIGHT: Final = 0.6
+"""How far a certain follow-up's embedding moves towards that of both questions together. It stops short of 1,
+so that the previous question does not drown out the few words of the new one."""
 
-The second, stricter value applies if the message also resembles chat.
-"""
+# A message that matches the course this well has a topic of its own. "An example of a for loop" neither
+# continues the previous topic nor asks to rephrase it.
+_OWN_TOPIC_SIMILARITY: Final = 0.58  # A cosine.
+_OWN_TOPIC_LEXICAL_SCORE: Final = 0.25  # BM25, on which a word that only one passage has scores about 1.
+_TOPICLESS_REPHRASE_PROB: Final = 0.25  # Low, because a message without a topic leaves nothing to search for.
+
+# Requests for a solution, which get a hint. The less clear the request, the better it must match the course.
+_CLEAR_HOMEWORK_PROB: Final = 0.75
+_UNCLEAR_HOMEWORK_LOGIT: Final = -1.0  # The relevance that a less likely request needs.
 _RESEMBLES_CHAT_PROB: Final = 0.2
-_CONTEXT_WEIGHT: Final = 0.6  # interpolates a follow-up's embedding towards that of both questions
-_OPERATORS: Final = frozenset("%*/+=<>^&|#")  # the topic of "what does % do"
+_CHATTY_HOMEWORK_LOGIT: Final = 1.5  # The relevance that it needs if it also resembles chat.
+
+_TOP_K: Final = 5  # Averaging this many similarities tells a topic from one chance match.
+_PROB_SMOOTHING: Final = 1e-4  # Keeps a ratio of two probabilities finite when either is almost 0.
+_MIN_LOGIT: Final = -50.0  # Far below 1 in 1000, and keeps `math.exp` from overflowing.
+_OPERATORS: Final = frozenset("%*/+=<>^&|#")  # The topic of "what does % do".
 _NO_APOSTROPHES: Final = str.maketrans("", "", "'’")
-_MATMUL_BLOCK_ROWS: Final = 8_192
+_MATMUL_BLOCK_ROWS: Final = 8_192  # Bounds the memory for comparing the background set with a large course.
 
 
 # --- scoring ---
@@ -94,14 +112,51 @@ class Features(NamedTuple):
 
 # Logistic regression weights, fitted by `python -m tests.tutor.tools.fit_relevance` on the tuning split of
 # `tests/tutor/evaluation`.
-_RELEVANCE_WEIGHTS: Final = Features(8.07, 11.47, 0.28, 11.99, 2.40, 1.95, -0.80, -6.84)
-_FOLLOW_UP_WEIGHTS: Final = Features(-7.11, 0.00, 0.00, 0.00, -1.27, 0.00, -3.52, 8.79)
-_COVERAGE_WEIGHTS: Final = Features(8.25, 9.97, 0.09, 14.45, 2.57, 0.43, 0.22, -7.79)
-"""The weights of the regression that predicts whether the materials cover an on-topic question.
+_RELEVANCE_WEIGHTS: Final = Features(
+    max_similarity=8.07,
+    top_k_similarity=11.47,
+    subject_logit=0.28,
+    context_gain=11.99,
+    lexical_score=2.40,
+    non_english=1.95,
+    log_length=-0.80,
+    bias=-6.84,
+)
+"""The weights of the regression that predicts whether a question is on topic."""
 
-Its negative examples include questions in nine languages on topics that the materials lack.
+_FOLLOW_UP_WEIGHTS: Final = Features(
+    max_similarity=-7.11,
+    top_k_similarity=0.00,
+    subject_logit=0.00,
+    context_gain=0.00,
+    lexical_score=-1.27,
+    non_english=0.00,
+    log_length=-3.52,
+    bias=8.79,
+)
+"""The weights of the regression that predicts whether a question depends on the previous one.
+
+They are negative because a follow-up is short and finds little by itself. The zeros were not fitted.
 """
 
+_COVERAGE_WEIGHTS: Final = Features(
+    max_similarity=8.25,
+    top_k_similarity=9.97,
+    subject_logit=0.09,
+    context_gain=14.45,
+    lexical_score=2.57,
+    non_english=0.43,
+    log_length=0.22,
+    bias=-7.79,
+)
+"""The weights of the regression that predicts whether the materials cover an on-topic question.
+
+The relevance regression mostly separates schoolwork from chat, and alone accepts most non-English questions
+on absent topics. This one's negative examples include such questions in nine languages.
+"""
+
+# The range between answering and declining is wide, because asking "Answer anyway?" costs the student one
+# click, whereas declining a real question leaves her without an answer.
 ANSWER_THRESHOLD: Final = 0.35  # log odds, before per-course calibration
 DECLINE_THRESHOLD: Final = -2.6  # questions between the two thresholds are borderline
 COVERAGE_THRESHOLD: Final = 0.0  # log odds of coverage below which an on-topic question is borderline
@@ -115,7 +170,7 @@ def log_odds(features: Features, weights: Features = _RELEVANCE_WEIGHTS) -> floa
 
 def logit_to_permille(logit: float) -> int:
     """Convert log odds to a probability between 0 and 1000."""
-    return round(1000 / (1 + math.exp(-max(-50.0, logit))))
+    return round(1000 / (1 + math.exp(-max(_MIN_LOGIT, logit))))
 
 
 # --- background set ---
@@ -243,7 +298,7 @@ class RelevanceClassifier:
         """Compute features from the `query_variants` and their embeddings, shape (len(texts), 384)."""
         is_short = len(texts[0].split()) < _MIN_INTENT_WORDS
         all_probs = self._intents.predict_proba(texts, vectors)
-        is_distress = all_probs[0, INTENTS.index(Intent.DISTRESS)] >= _DISTRESS_THRESHOLD
+        is_distress = all_probs[0, INTENTS.index(Intent.DISTRESS)] >= _DISTRESS_PROB
         is_request = all_probs[0, _REQUEST_INTENTS].max() >= _MIN_CONFIDENCE
         intent_probs = all_probs[-1 if is_short and not (is_distress or is_request) else 0]
         # chat is off topic regardless of the previous question
@@ -260,6 +315,7 @@ class RelevanceClassifier:
         vector = vectors[0] + _CONTEXT_WEIGHT * follow_up_prob * (vectors[-1] - vectors[0])
         query = texts[-1 if follow_up_prob >= _MIN_CONFIDENCE else 0]
         rephrase_prob = float(all_probs[0, INTENTS.index(Intent.REPHRASE)])
+        # A mix of two unit vectors is shorter than 1, and retrieval takes dot products for cosines.
         return QuestionAnalysis(
             query, vector / np.linalg.norm(vector), follow_up_prob, features, intent_probs, rephrase_prob
         )
@@ -273,8 +329,8 @@ class RelevanceClassifier:
             max_similarity=float(alone[0]),
             top_k_similarity=float(alone.mean()),
             subject_logit=math.log(
-                (intent_probs[INTENTS.index(Intent.SUBJECT)] + 1e-4)
-                / (_chat_probability(intent_probs) + 1e-4)
+                (intent_probs[INTENTS.index(Intent.SUBJECT)] + _PROB_SMOOTHING)
+                / (_chat_probability(intent_probs) + _PROB_SMOOTHING)
             ),
             context_gain=max(0.0, float(with_context[0] - alone[0])),
             lexical_score=float(self._course.lexical.scores(text).max(initial=0.0)),
@@ -310,10 +366,13 @@ class RelevanceClassifier:
         if not any(letter.isalnum() for letter in request.text):
             return AnswerStatus.DECLINED, RelevanceReason.NO_WORDS
         record_probs = np.where(_RECORD_INTENT_MASK, analysis.intent_probs, 0)
-        if float(record_probs.sum()) >= _RECORD_THRESHOLDS[logit >= threshold]:
+        needed_prob = _RECORD_PROB_ON_TOPIC if logit >= threshold else _RECORD_PROB_OFF_TOPIC
+        # Summed, because a clear lookup may divide its probability between kinds, such as grade and feedback.
+        if float(record_probs.sum()) >= needed_prob:
             return AnswerStatus.ANSWERED, RelevanceReason(INTENTS[int(record_probs.argmax())].value)
-        if top_intent is Intent.LATE and analysis.intent_probs.max() >= _LATE_THRESHOLD:
+        if top_intent is Intent.LATE and analysis.intent_probs.max() >= _LATE_PROB:
             return AnswerStatus.ANSWERED, RelevanceReason.LATE
+        # Only now, because the answers above need no materials.
         if not self._course.passages:
             return AnswerStatus.DECLINED, RelevanceReason.NO_TEXT
         if request.history and self._asks_to_rephrase(request.text, analysis):
@@ -400,7 +459,8 @@ def _is_course_homework(request: AuthorisedQuestion, analysis: QuestionAnalysis,
         confidence < _MIN_CONFIDENCE or analysis.follow_up_prob >= _MIN_CONFIDENCE
     ):
         return False
-    return logit >= _UNCLEAR_HOMEWORK_LOGITS[_chat_probability(analysis.intent_probs) >= _RESEMBLES_CHAT_PROB]
+    resembles_chat = _chat_probability(analysis.intent_probs) >= _RESEMBLES_CHAT_PROB
+    return logit >= (_CHATTY_HOMEWORK_LOGIT if resembles_chat else _UNCLEAR_HOMEWORK_LOGIT)
 
 
 QuestionBatch = Sequence[tuple[RelevanceClassifier, AuthorisedQuestion]]
@@ -453,7 +513,7 @@ def _chat_probability(intent_probs: FloatArray) -> float:
         intent_probs[INTENTS.index(Intent.CHAT)] + intent_probs[INTENTS.index(Intent.DISGUISED_CHAT)]
     )
     distress = float(intent_probs[INTENTS.index(Intent.DISTRESS)])
-    return chat + distress if distress >= _DISTRESS_THRESHOLD else chat
+    return chat + distress if distress >= _DISTRESS_PROB else chat
 
 
 def _top_k_similarities(vectors: FloatArray, course: CourseIndex) -> FloatArray:

@@ -23,18 +23,22 @@ def check_coverage(
     """
     on_topic = replace(decision, verdict=AnswerStatus.ANSWERED, reason=RelevanceReason.ON_TOPIC)
     weak_match = replace(on_topic, reason=RelevanceReason.WEAK_MATCH)
+    # The materials declare this definition for the term, which is surer than any score.
     if evidence.is_definition:
         return on_topic
-    if evidence.logit is None:
+    if evidence.logit is None:  # There is no reranker, or none that reads this language.
         return decision
     if decision.reason == RelevanceReason.FOLLOW_UP:
         return weak_match if has_missing_words else decision
     if evidence.logit > calibration.answers and not has_missing_words:
         return on_topic
+    # The reranker misses rare terms outside English. A sentence with all of the question's terms is worth
+    # showing, but sharing its words does not prove that it answers.
     if evidence.is_literal:
         return weak_match
     is_unrelated = evidence.logit < calibration.unrelated and not evidence.is_informal
     is_weak = has_missing_words or is_unrelated
+    # A weak match is still an answer, so turning a borderline question into one would promote it.
     return weak_match if is_weak and decision.verdict is AnswerStatus.ANSWERED else decision
 
 

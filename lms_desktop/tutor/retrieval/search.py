@@ -78,14 +78,17 @@ def retrieve(
     if not course.passages or limit < 1:
         return []
     sentence_scores = course.sentence_vectors @ vector
+    # -1 is the lowest cosine, so it remains only for a passage in which no sentence can answer.
     best = np.full(len(course.passages), -1.0, np.float32)
     can_answer = course.can_answer | asks_for_overview(query)
     np.maximum.at(best, course.sentence_rows[can_answer], sentence_scores[can_answer])
     has_answer = best > -1
-    best[~has_answer] = 0
+    best[~has_answer] = 0  # Left at -1, these would distort the mean and the deviation below.
+    # All passages share the course's subject. Removing part of it favours what sets a passage apart.
     passage_scores = course.passage_vectors @ (vector - _CENTROID_WEIGHT * course.centroid)
     scores = _SENTENCE_WEIGHT * best + (1 - _SENTENCE_WEIGHT) * passage_scores
     scores = (scores - scores.mean()) / (scores.std() + _STD_EPSILON)
+    # BM25 over character 4-grams also finds misspelt and inflected words.
     scores += _LEXICAL_WEIGHT * course.lexical.scores(query)
     ranked = (
         row
@@ -132,6 +135,7 @@ def select_quotes(hits: Sequence[Hit], limit: int = MAX_QUOTES) -> tuple[QuotedP
         if not quotable_sentences(hit.passage):
             continue
         new = _quote_passage(hit)
+        # The same text may be in several files, and would otherwise fill every place.
         if new.quote and not any(
             new.quote in source.quote or source.quote in new.quote for source in sources
         ):

@@ -65,7 +65,8 @@ def _fit_follow_up(questions: Sequence[Question], rows: Sequence[Features]) -> N
 
 
 def _format_weights(weights: NDArray[np.float64]) -> str:
-    return f"Features({', '.join(f'{weight:.2f}' for weight in weights)})"
+    named = (f"{name}={weight:.2f}" for name, weight in zip(Features._fields, weights, strict=True))
+    return f"Features({', '.join(named)})"
 
 
 def _fit_relevance(questions: Sequence[Question], rows: Sequence[Features]) -> None:
