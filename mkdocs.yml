@@ -24,6 +24,7 @@ nav:
       - guides/gradebook.md
       - guides/report-cards.md
       - guides/autograding.md
+      - guides/external-graders.md
       - guides/moving-courses.md
       - guides/writing-quizzes.md
       - guides/running-quizzes.md

@@ -111,6 +111,10 @@ FULL_TIER_PACKAGES = {
     "spin": "/usr/bin/spin",
     "gcc": "/usr/bin/gcc",
     "libc6-dev": "/usr/include/stdio.h",
+    # Courses' own graders
+    "bubblewrap": "/usr/bin/bwrap",
+    "default-jdk-headless": "/usr/bin/javac",
+    "junit4": "/usr/share/java/junit4.jar",
     # Installers and Wine
     "systemd-container": "/usr/bin/systemd-nspawn",
     "polkitd": "/usr/lib/polkit-1/polkitd",

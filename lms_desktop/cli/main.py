@@ -27,6 +27,7 @@ SUBCOMMANDS = {
     "calendar": N_("show or edit school years, terms and holidays"),
     "year": N_("start the next school year, or archive a finished year's files"),
     "course": N_("list, create or import courses, or check a course export"),
+    "grading": N_("download submissions, or import another grader's scores"),
     "export": N_("export grades or attendance"),
     "paper": N_("print a test and read its scans, without a school"),
     "verify": N_("verify a receipt or grade report offline"),
@@ -65,7 +66,7 @@ def _import_asyncio_without_ssl() -> None:
         del sys.modules["ssl"]
 
 
-def _dispatch(arguments: list[str]) -> int:  # noqa: C901 - one case per subcommand
+def _dispatch(arguments: list[str]) -> int:  # noqa: C901, PLR0915 - one case per subcommand
     match arguments:
         case ["demo" | "paper" | "tutor", *_rest] if problem := _describe_cpu_problem():
             print(problem, file=sys.stderr)
@@ -129,6 +130,11 @@ def _dispatch(arguments: list[str]) -> int:  # noqa: C901 - one case per subcomm
             from lms_desktop.cli import year
 
             return year.main(rest)
+        case ["grading", *rest]:
+            set_language_from_environment()
+            from lms_desktop.cli import grading
+
+            return grading.main(rest)
         case ["export", *rest]:
             set_language_from_environment()
             from lms_desktop.cli import export

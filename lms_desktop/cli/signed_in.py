@@ -197,8 +197,11 @@ def match_course(courses: list[CourseRow], name: str) -> CourseRow | None:
     return matches[0] if matches else None
 
 
-async def find_taught_course(session: Session, name: str) -> CourseRow:
+async def find_taught_course(session: Session, name: str, *, allow_assistants: bool = False) -> CourseRow:
     """Return the course with this ID or code. This year's courses come first, and archived ones last.
+
+    Args:
+        allow_assistants: The command may be limited to a teaching assistant's group.
 
     Raises:
         InvalidInputError: No course matches, or several do.
@@ -216,7 +219,7 @@ async def find_taught_course(session: Session, name: str) -> CourseRow:
             location=name,
             hint=_("Run “lms-desktop course list” to see your courses."),
         )
-    if not course.is_staff:
+    if not (course.teaches if allow_assistants else course.is_staff):
         raise ExitError(
             ExitStatus.NOT_ALLOWED,
             _("Only this course's instructors can open its grades, attendance and drafts."),

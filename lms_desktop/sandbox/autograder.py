@@ -24,6 +24,7 @@ from lms_desktop.assessment.code_tests import (
     is_query,
 )
 from lms_desktop.assessment.output_comparison import sort_printed_sets
+from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _
 from lms_desktop.sandbox import layout
 from lms_desktop.sandbox.folders import ProgramFilesError
@@ -194,6 +195,13 @@ def _with_expected_rows(case: CodeTest, model_result: CaseResult) -> CodeTest:
     return replace(case, expected=model_result.output)
 
 
+def describe_other_language() -> str:
+    """Return a localised explanation of why a program in another language is not tested."""
+    return _(
+        "Only .py, .ipynb and .sql files run here. For other languages, see “Use your own grader” in Help."
+    )
+
+
 def describe_model_failures(names: Sequence[str]) -> str:
     """Return a localised warning about the failures that `calibrate` found."""
     listed = ", ".join([*names[:5], "…"] if names[5:] else names)
@@ -223,8 +231,31 @@ class Autograder:
     def grade_case(self, case: CodeTest, files: ProgramFiles) -> list[CaseResult]:
         """Return the results of one input/output case or test file."""
         if case.kind is CaseKind.UNIT:
-            return self._run_unit_tests(case, files)
-        return [self._check_output(case, files)]
+            results = self._run_unit_tests(case, files)
+        else:
+            results = [self._check_output(case, files)]
+        if all(result.passed for result in results) or not self._is_other_language(case, files):
+            return results
+        message = describe_other_language()
+        return [replace(result, status=CaseStatus.UNSUPPORTED, message=message) for result in results]
+
+    def _is_other_language(self, case: CodeTest, files: ProgramFiles) -> bool:
+        """Return whether the work that a case tests may be in a file that the sandbox cannot run.
+
+        No list of languages is complete, so any file may be a program if the student wrote none that runs.
+        """
+        provided = self._provided(case)
+        own = [name for name, data in files.items() if data.strip() and name not in provided]
+        if case.kind is CaseKind.UNIT:
+            wanted = layout.referenced_paths(_source_with_helpers(case, provided)) - provided.keys()
+        else:
+            wanted = {case.script or self._suite.script, f"{case.name}.sql"}
+        if any(layout.find_script(own, path) for path in wanted):
+            return False
+        others = [name for name in own if not is_program(name)]
+        if wanted and others and others == own:
+            return True
+        return any(file_type(name) is FileType.CODE for name in others)
 
     def skip(self, reason: str) -> list[CaseResult]:
         """Return "unsupported" for every test, for a submission that could not be read."""

@@ -57,7 +57,8 @@ _LIST_MARKERS: Final = {
     "A": list(ascii_lowercase.upper()),
 }
 _SPECIAL: Final = re.compile(
-    r"[\\`*$~|]|<(?![ 0-9])|&(?=#?\w+;)|(?<![^\W_])_|_(?![^\W_])|\{(?=width=|spoken=)"
+    r"[\\`*$~|]|<(?![ 0-9])|<(?=[^\s<>]*@)"  # "<1@example.com>" would be a link
+    r"|&(?=#?\w+;)|(?<![^\W_])_|_(?![^\W_])|\{(?=width=|spoken=)"
 )
 _LINE_START: Final = re.compile(r"(?m)^(?:(?:\d+|[a-zA-Z]|[ivxIVX]+)(?=[.)](?:\s|$))|(?=[#>+=:-]))")
 _MATHML: Final = re.compile(r"<math[\s>].{1,20000}?</math>", re.DOTALL)

@@ -426,6 +426,10 @@ def test_install_upgrade_remove_and_purge(root: OverlayRoot) -> None:
     assert root.run("dpkg", "--verify", "lms-desktop") == ""
     assert root.run("env", "-i", "/usr/bin/lms-desktop", "--version") == f"LMS Desktop {__version__}\n"
     assert {GATEWAY_UNIT, "usr/share/lms-desktop/Caddyfile"} <= installed
+    assert {
+        "usr/share/lms-desktop/run_grader.py",
+        "usr/lib/systemd/system/lms-desktop-grader@.timer",
+    } <= installed
     assert GATEWAY_ENABLED not in installed
     root.run("ln", "-s", f"/{GATEWAY_UNIT}", f"/{GATEWAY_ENABLED}")
     assert "Listening" in root.run(

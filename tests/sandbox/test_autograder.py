@@ -33,6 +33,25 @@ def make_autograder(sandbox: Sandbox, cases: list[CodeTest], limits: RunLimits |
     return Autograder(sandbox, CodeTestSuite(tuple(cases)), limits=limits)
 
 
+@pytest.mark.parametrize(
+    "case", [CodeTest(CaseKind.OUTPUT, "1", "41\n", "82\n"), CodeTest(CaseKind.UNIT, "test_a.py", UNIT_TESTS)]
+)
+def test_another_language_is_unsupported_and_never_a_zero(sandbox: Sandbox, case: CodeTest) -> None:
+    autograder = make_autograder(sandbox, [case])
+    program = b"int main(void) { return 0; }"
+    for files in (
+        {"main.c": program},
+        {"main.zig": program},
+        {"src/Main.java": program, "main.py": b"\n"},
+        {"main.js": program, "plot.py": b"print(1)"},
+    ):
+        results = autograder.grade(files)
+        assert {result.status for result in results} == {"unsupported"}, files
+        assert "Use your own grader" in results[0].message
+    wrong = {"main.py": b"def double(n): return 0", "run.sh": b"python3 main.py"}
+    assert score(autograder.grade(wrong), 100) == 0
+
+
 def test_unit_tests_each_get_a_result(sandbox: Sandbox, subtests: pytest.Subtests) -> None:
     case = CodeTest(CaseKind.UNIT, "test_a.py", UNIT_TESTS, points=300)
     autograder = make_autograder(sandbox, [case], limits=RunLimits(fuel=2 * 10**9))

@@ -126,10 +126,15 @@ async def save_grade_drafts(
     assignment: int,
     grades: Sequence[EnteredGrade],
     on_progress: Callable[[int], None] = lambda done: None,
+    automatic: bool = False,
 ) -> RowErrors:
     """Save at most one grade per student, like `save_grade_content` but with few requests.
 
     Without a quorum, the drafts wait in the outbox and count as saved.
+
+    Args:
+        automatic: A program gave these grades. Each is saved as it is and without an edit time, and loses to
+            any grade that was saved after its row was loaded, even by the same account.
 
     Returns:
         The grades that were invalid, were rejected or lost a conflict. They do not stop the others.
@@ -138,7 +143,8 @@ async def save_grade_drafts(
         NodeUnreachableError: The local node is not responding.
     """
     by_student = {grade.row.student: grade for grade in grades}
-    errors = await save_in_batches(by_student, partial(_save_batch, session, assignment), on_progress)
+    save = _save_automatic_batch if automatic else _save_batch
+    errors = await save_in_batches(by_student, partial(save, session, assignment), on_progress)
     await copy_grades_to_partners(session, assignment, confirmed_partners(grade.row for grade in grades))
     return errors
 
@@ -158,7 +164,7 @@ async def _save_batch(
                 replaces = _grade_to_replace(session, row, current.get(student))
                 content = await merge_stored_scores(session, row, entered)
                 if _is_change(row, content, replaces):
-                    await _check_draft(session, record, row, content)
+                    await check_draft(session, record, row, content)
                     contents[student] = content
                     writes[student] = _draft_write(row, content, replaces, staff[student], None, edited_at)
                 elif student in autosaves:
@@ -176,6 +182,21 @@ async def _save_batch(
                     "Someone else has just graded this student. Select the student to choose which grade to "
                     "keep."
                 )
+
+
+async def _save_automatic_batch(
+    session: Session, assignment: int, grades: Mapping[int, EnteredGrade], errors: RowErrors
+) -> None:
+    async with _lock_grades(session, assignment, grades):
+        record = await get_assignment(session, assignment)
+        staff = await session.decryptor.staff_recipients(record.course, list(grades))
+        writes = {}
+        for student, (row, content) in grades.items():
+            with errors.catch(student):
+                await check_draft(session, record, row, content)
+                writes[student] = _draft_write(row, content, row.grade, staff[student])
+        for student, sent in (await send_rows(session, writes, errors)).items():
+            session.last_writes[GRADE, assignment, student] = sent.record_id
 
 
 async def _load_current_grades(
@@ -236,7 +257,7 @@ async def update_grade_drafts(
         changed = [(row, content) for row in grading_list.rows if (content := update(row))]
         writes = []
         for row, content in changed:
-            await _check_draft(session, grading_list.row, row, content)
+            await check_draft(session, grading_list.row, row, content)
             graded = _with_graded_script(row) if _needs_script_check(row, content) else row
             writes.append(_draft_write(graded, content, row.grade, staff[row.student]))
         batch = await send_all(session, writes)
@@ -444,13 +465,14 @@ async def validate_grade(
 ) -> tuple[int, Recipient]:
     """Validate a grade, and return the course ID and the staff key to encrypt it to."""
     record = await get_assignment(session, assignment)
-    await _check_draft(session, record, row, content)
+    await check_draft(session, record, row, content)
     return record.course, await session.decryptor.staff_recipient(record.course, row.student)
 
 
-async def _check_draft(
+async def check_draft(
     session: Session, record: AssignmentRow, row: GradingRow, content: GradeContent
 ) -> None:
+    """Raise `InvalidInputError` if a grade's points are not allowed, or its feedback is too long."""
     if row.decryption_error:
         await session.decryptor.require_current_app()
     points = replace(content, scale=row.scale).at_scale(record.content.scale).points

@@ -12,7 +12,13 @@ from lms_desktop.assessment.code_tests import CaseKind, CodeTestSuite, is_progra
 from lms_desktop.client.errors import InvalidInputError, as_input_error
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.i18n import _
-from lms_desktop.sandbox.autograder import Autograder, CaseResult, calibrate, run_limits
+from lms_desktop.sandbox.autograder import (
+    Autograder,
+    CaseResult,
+    calibrate,
+    describe_other_language,
+    run_limits,
+)
 from lms_desktop.sandbox.folders import check_program_size
 from lms_desktop.sandbox.layout import overlay
 from lms_desktop.sandbox.messages import RunEvent, RunLimits, RunOutcome
@@ -106,9 +112,7 @@ def choose_script(files: ProgramFiles, preferred: str) -> str:
 def check_program(sizes: dict[str, int]) -> None:
     """Raise `InvalidInputError` unless files with these names and sizes in bytes can be run."""
     if not any(map(is_program, sizes)):
-        raise InvalidInputError(
-            _("There is no program to run."), hint=_("Its name must end in .py, .ipynb or .sql.")
-        )
+        raise InvalidInputError(_("There is no program to run."), hint=describe_other_language())
     with as_input_error():
         check_program_size(sum(sizes.values()))
 

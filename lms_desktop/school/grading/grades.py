@@ -73,7 +73,7 @@ class GradeDraft(Command):
         replaces: The draft or released grade that this one is based on.
         submission: The version being graded, or None if the student submitted nothing.
         edited_at: When the grader made the edit. Of one grader's concurrent edits, the last wins. None for
-            automatic rescoring, which must not win silently over a person's decision.
+            automatic scores, which must not win silently over a person's decision.
         declined: A newer submission that staff chose not to count, which then needs no grading.
         is_copy: It is a partner's copy of the submitter's grade, so a later copy may replace it.
     """
@@ -486,6 +486,18 @@ def list_conflicting_grades(db: Database, assignments: Numbers, students: Number
     where = f"""WHERE g.assignment IN {id_list_sql(assignments)} AND g.student IN {id_list_sql(students)}
         AND g.conflicting AND NOT g.superseded ORDER BY g.position"""
     return fetch_rows(GradeRow, db.execute(_GRADES + where))
+
+
+@query
+def list_imported_grades(db: Database, assignment: int) -> list[GradeRow]:
+    """Return the current grades that have no edit time and do not come from a partner.
+
+    In an assignment that is not a quiz, those without rubric scores were imported from an external grader.
+    A grade that replaces a partner's copy is left out, because it can be a person's earlier grade, restored.
+    """
+    where = """WHERE g.assignment = ? AND g.edited_at IS NULL AND NOT g.is_copy
+        AND NOT EXISTS (SELECT 1 FROM school_grades r WHERE r.grade = g.replaces AND r.is_copy)"""
+    return fetch_rows(GradeRow, db.execute(_GRADES + _CURRENT_GRADES_JOIN + where, (assignment,)))
 
 
 class GradeConflictRow(Row):

@@ -175,6 +175,7 @@ _TEACHING_GUIDES = (
     "guides/running-quizzes.md",
     "guides/paper-tests.md",
     "guides/autograding.md",
+    "guides/external-graders.md",
     "guides/moving-courses.md",
     "guides/languages.md",
     "guides/next-year.md",

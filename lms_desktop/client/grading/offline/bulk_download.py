@@ -14,6 +14,7 @@ folder.
 import asyncio
 import csv
 import hashlib
+import unicodedata
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -78,6 +79,20 @@ class DownloadProgress:
 
 
 @dataclass(frozen=True, slots=True)
+class SavedSubmission:
+    """A submission whose files are all in `folder`.
+
+    Attributes:
+        renamed: The names of the files that were saved under another name, because theirs is not safe.
+    """
+
+    student: GradingRow
+    version: SubmissionRow
+    folder: Path
+    renamed: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class DownloadResult:
     """The result of a bulk download.
 
@@ -95,6 +110,7 @@ class DownloadResult:
     modified: int
     missing: int
     failed: tuple[tuple[str, str], ...]
+    submissions: tuple[SavedSubmission, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,7 +170,17 @@ async def download_submissions(
     )
     names = {student.student: student.name for student in grading_list.rows}
     failures = tuple((names[student], reason) for student, reason in failed.items())
-    return DownloadResult(target, len(written), skipped, modified, missing, failures)
+    saved = tuple(_describe_saved(job) for job in jobs if job.student.student not in failed)
+    return DownloadResult(target, len(written), skipped, modified, missing, failures, saved)
+
+
+def _describe_saved(job: _DownloadJob) -> SavedSubmission:
+    renamed = tuple(
+        file.name
+        for file, path in zip(job.submission.files, job.paths, strict=True)
+        if unicodedata.normalize("NFC", file.name) != unicodedata.normalize("NFC", path)
+    )
+    return SavedSubmission(job.student, job.submission.version, job.folder, renamed)
 
 
 async def load_surnames(session: Session) -> dict[int, str]:

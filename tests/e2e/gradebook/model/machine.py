@@ -6,6 +6,7 @@ A rule applies to the current course of its `student`. It does nothing if the sc
 import asyncio
 import functools
 import sys
+import tempfile
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import ExitStack, asynccontextmanager
@@ -63,6 +64,7 @@ from lms_desktop.client.gradebook.locale_change import preview_rereading
 from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
 from lms_desktop.client.grading.grade_drafts import save_grade_content, save_grade_draft, save_rescored_drafts
 from lms_desktop.client.grading.grading_list import GradingRow, choose_version, load_grading_list
+from lms_desktop.client.grading.offline.grader_import import ScoreOptions, import_scores, plan_scores
 from lms_desktop.client.grading.partners import confirm_partner, remove_partner
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
@@ -103,6 +105,7 @@ from tests.e2e.gradebook.model import checks, oracle
 from tests.e2e.lab import COURSE, ONE_NODE, copy_classroom, submit_claiming, submit_file
 from tests.e2e.remote import designate_gateway, submit_from_home
 from tests.node.launcher import TRIGGER_FILE, node_command, set_clock
+from tests.support.grades.graders import write_results
 from tests.support.grades.report_cards import add_tutor_group
 from tests.support.paper.quiz_scripts import decide, scan_script
 from tests.support.paper.scripts import give_script, page_jpeg
@@ -584,6 +587,48 @@ class SchoolYear(RuleBasedStateMachine):
         if release:
             await self._release(course, title)
 
+    @rule(
+        student=STUDENTS,
+        title=titles("essay", "report"),
+        percent=st.one_of(PERCENTS, st.just(110)),
+        release=st.booleans(),
+        resubmit=st.booleans(),
+    )
+    def import_score(
+        self, student: str, title: str, percent: int, release: bool = False, resubmit: bool = False
+    ) -> None:
+        """An external grader scores the latest version, and the student may submit another meanwhile."""
+        course, item = self._find(student, title)
+        work = item.work[student]
+        if not work.days:
+            self.submit(student, title)
+        if not work.days or work.submitter or not item.expects_work:
+            return
+        version = self.run(self._row(course, title, student)).current_version
+        assert version is not None
+        graded = len(work.days)
+        folder = Path(tempfile.mkdtemp(dir=self.folder))
+        write_results(folder, student, version.number, {"score": percent, "output": "Tested"})
+        if resubmit:
+            self.submit(student, title)
+        self.run(self._import_scores(course.items[title], folder, release=release))
+        points = oracle.round_half_up(Fraction(item.points * percent, 100))
+        is_late = course.model.status(item, student).delivery == "late"
+        before = work.draft
+        if len(work.days) != graded or not item.import_score(student, points, is_late=is_late):
+            return
+        if work.draft != before or release:
+            item.copy_grades(course.model.students)
+        if release and work.released != work.draft:
+            partners = [item.work[name] for name in course.model.students if item.work[name].submitter]
+            for each in [work, *(each for each in partners if each.is_copy and not each.exempt)]:
+                each.released = each.draft
+
+    async def _import_scores(self, assignment: int, folder: Path, *, release: bool) -> None:
+        options = ScoreOptions(out_of=100_00)
+        lines = await plan_scores(self.staff, assignment=assignment, path=folder, options=options)
+        await import_scores(self.staff, assignment=assignment, lines=lines, release=release)
+
     @rule(student=STUDENTS, title=titles("essay", "oral"), percent=PERCENTS, accepted=st.booleans())
     def grade_with_old_key(self, student: str, title: str, percent: int, accepted: bool) -> None:
         """A departed colleague's grade changes nothing unless it is accepted, and is then a draft."""
@@ -616,6 +661,7 @@ class SchoolYear(RuleBasedStateMachine):
         if accepted:
             assert await held_changes.accept_held_changes(self.staff, [change]) == {}
             item.enter(student, points, item.work[student].graded_day(points))
+            item.work[student].imported = 0
         else:
             await held_changes.discard_held_changes(self.staff, [change])
 
@@ -634,6 +680,7 @@ class SchoolYear(RuleBasedStateMachine):
         grade = rescore_grade(grade, row.points, rubric, scores)
         await save_grade_content(self.staff, assignment=row.assignment, row=row, content=grade)
         work.draft = (oracle.Score(0, work.graded_day()),)
+        work.imported = 0
         work.selection = level, penalty
         work.style = item.style_points // 2
         item.rescore()
@@ -663,6 +710,7 @@ class SchoolYear(RuleBasedStateMachine):
         async with self._previewed(course, changes.set_grades(row.assignment, [(row, GradeContent(points))])):
             await regrade(self.staff, assignment=row.assignment, row=row, points=points, feedback="")
             item.enter(student, points, work.graded_day(points))
+            work.imported = 0
             work.released = work.draft
 
     @rule(student=STUDENTS, title=titles("essay", "report"), index=st.integers(0, 2))
@@ -680,6 +728,8 @@ class SchoolYear(RuleBasedStateMachine):
         grade = row.latest_grade
         assert grade is not None
         work.draft = (oracle.Score(oracle.round_half_up(work.draft[0].points), work.days[index]),)
+        if work.released or row.choice_for(grade) != row.saved_choice:
+            work.imported = 0
         if not work.released:
             await save_grade_content(self.staff, assignment=row.assignment, row=row, content=grade)
             return

@@ -116,6 +116,8 @@ class Work:
     is_copy: bool = False
     awaits_copy: bool = False
     """When the partner was confirmed, they had no grade or a zero for missing work. That is still so."""
+    imported: int = 0
+    """If an external grader gave the draft and nobody has edited it, how many versions there were then."""
 
     @property
     def last_day(self) -> Fraction | int | None:
@@ -209,7 +211,19 @@ class Item:
             work.adjustment = points - self._rubric_total(work)
         if _rounded(work.draft) != (Score(points, day),):
             work.is_copy = work.awaits_copy = False
+            work.imported = 0
         work.draft = (Score(points, day),)
+
+    def import_score(self, student: str, points: int, *, is_late: bool) -> bool:
+        """Take an external grader's score for the latest version, and return whether it is the draft."""
+        work = self.work[student]
+        is_protected = bool(work.draft) and not work.imported
+        adds_lateness = is_late and work.imported not in (0, len(work.days))
+        if work.exempt or points > self.points or is_protected or adds_lateness:
+            return False
+        work.draft = (Score(points, work.last_day),)
+        work.imported = len(work.days)
+        return True
 
     def confirm_partner(self, submitter: str, partner: str) -> None:
         work = self.work[partner]
@@ -244,6 +258,7 @@ class Item:
         if share is not None:
             self.enter(student, round_half_up(share * self.points), None)
             work.released = work.draft
+            work.imported = 0
 
     def can_release(self, student: str) -> bool:
         work = self.work[student]

@@ -64,6 +64,21 @@ def test_release_to_one_student_leaves_the_other_drafts(state: SchoolYear) -> No
     state.check(everything=True)
 
 
+def test_imported_scores_replace_only_imported_scores(state: SchoolYear) -> None:
+    state.start(Scheme())
+    state.work_together("mia")
+    for percent, resubmit in ((33, False), (90, True), (110, False), (90, False)):
+        state.import_score("mia", "essay", percent, release=True, resubmit=resubmit)
+        state.check()
+    state.import_score("yusuf", "report", 33)
+    state.grade_with_rubric("yusuf", 1, penalty=False)
+    state.import_score("yusuf", "report", 100, release=True)
+    state.wait(1)
+    state.submit("mia", "essay")
+    state.import_score("mia", "essay", 100, release=True)
+    state.check(everything=True)
+
+
 def test_held_grades_count_only_once_accepted_and_released(state: SchoolYear) -> None:
     state.start(Scheme(), percent=90)
     state.grade_with_old_key("mia", "essay", 100, accepted=False)
