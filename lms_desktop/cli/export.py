@@ -11,7 +11,13 @@ from lms_desktop.cli.signed_in import add_command, find_taught_course, run_signe
 from lms_desktop.client.attendance.export import export_attendance
 from lms_desktop.client.attendance.register import load_register
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
+from lms_desktop.client.gradebook.export import (
+    DEFAULT_TOTAL_TITLE,
+    GradebookFormat,
+    TotalColumn,
+    export_gradebook,
+    list_import_warnings,
+)
 from lms_desktop.client.gradebook.false_zeros import describe_false_zeros
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.session import Session
@@ -34,6 +40,14 @@ def main(arguments: Sequence[str]) -> int:
         choices=[layout.value for layout in GradebookFormat],
         help=_("default: xlsx for an .xlsx file, otherwise csv"),
     )
+    grades.add_argument(
+        "--total",
+        nargs="?",
+        const=DEFAULT_TOTAL_TITLE,
+        metavar="TITLE",
+        help=_("for Canvas or Moodle: write the course total out of 100 in place of the assignments"),
+    )
+    grades.add_argument("--letters", action="store_true", help=_("write --total as a letter grade"))
     grades.add_argument("--count-drafts", action="store_true", help=_("count unreleased grades in totals"))
     grades.add_argument(
         "--former", action="store_true", help=_("also list students who have left the course")
@@ -58,15 +72,26 @@ def _require_suffix(path: Path, suffix: str) -> None:
         raise ExitError(ExitStatus.USAGE, message, location=str(path))
 
 
+def _choose_total(options: argparse.Namespace, layout: GradebookFormat) -> TotalColumn | None:
+    if options.total is None:
+        if options.letters:
+            raise ExitError(ExitStatus.USAGE, _("--letters needs --total."))
+        return None
+    if not layout.is_for_import:
+        raise ExitError(ExitStatus.USAGE, _("--total needs --format canvas or --format moodle."))
+    return TotalColumn(options.total.strip(), as_letters=options.letters)
+
+
 async def _export_grades(session: Session, options: argparse.Namespace) -> CommandReport:
     default = GradebookFormat.XLSX if options.file.suffix.lower() == ".xlsx" else GradebookFormat.CSV
     layout = GradebookFormat(options.format or default)
     _require_suffix(options.file, ".xlsx" if layout is GradebookFormat.XLSX else ".csv")
+    total = _choose_total(options, layout)
     course = await find_taught_course(session, options.course)
     book = await load_gradebook(
         session, course=course.course, include_drafts=options.count_drafts, former=options.former
     )
-    path = await export_gradebook(book, options.file, layout)
+    path = await export_gradebook(book, options.file, layout, total)
     unreadable = [
         line.username
         for line in book.lines
@@ -83,8 +108,9 @@ async def _export_grades(session: Session, options: argparse.Namespace) -> Comma
         error = ExitError(
             ExitStatus.INCOMPLETE, _("The file was written, but some totals are wrong."), hint=warning
         )
-    result = {"file": str(path), "students": len(book.lines), "unreadable": unreadable}
-    return CommandReport(result, [_("Exported {name}").format(name=path)], error)
+    warnings = list_import_warnings(book, layout, total)
+    result = {"file": str(path), "students": len(book.lines), "unreadable": unreadable, "warnings": warnings}
+    return CommandReport(result, [_("Exported {name}").format(name=path), *warnings], error)
 
 
 async def _export_attendance(session: Session, options: argparse.Namespace) -> CommandReport:

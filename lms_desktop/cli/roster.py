@@ -23,6 +23,7 @@ from lms_desktop.client.people.roster.comparison import (
     describe_change,
 )
 from lms_desktop.client.people.roster.files import RosterTable, recall_headings
+from lms_desktop.client.people.roster.groups import describe_group_review, list_group_reviews
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
@@ -153,7 +154,9 @@ async def _import(session: Session, options: argparse.Namespace) -> CommandRepor
     files = _InvitationFiles(session, plan, options.invitations)
     error: Exception | None = None
     notice = ""
-    if not options.dry_run:
+    if options.dry_run:
+        reviews = await list_group_reviews(session, plan)
+    else:
         outcome = await importer.import_roster(
             session,
             plan,
@@ -163,6 +166,7 @@ async def _import(session: Session, options: argparse.Namespace) -> CommandRepor
         )
         problems += _write_problems(outcome)
         notice = outcome.notice
+        reviews = outcome.group_reviews
         try:
             if len(outcome.invited.invitations) < len(plan.new):
                 await files.save(outcome.invited.invitations)
@@ -185,6 +189,10 @@ async def _import(session: Session, options: argparse.Namespace) -> CommandRepor
         "leavers": [leaver.account.username for leaver in plan.departed],
         "removes_leavers": bool(leavers),
         "ended_enrolments": len(ended),
+        "groups_to_review": [
+            {"course": review.course_id, "username": review.username, "group": review.group or None}
+            for review in reviews
+        ],
         "problems": problems,
         "warnings": plan.warnings,
         "invitations": [str(path) for path in files.paths],
@@ -195,6 +203,7 @@ async def _import(session: Session, options: argparse.Namespace) -> CommandRepor
     kept = _("{name} ({username}) was removed from the staff. Restore them in the app if they have returned.")
     lines += [kept.format(name=account.name, username=account.username) for account in removed]
     lines += [_("Invitations: {path}").format(path=path) for path in files.paths]
+    lines += [f"! {each.name} ({each.username}): {describe_group_review(each)}" for each in reviews]
     if notice:
         lines.append(notice)
     return CommandReport(result, lines + plan.warnings + problems, error)

@@ -36,7 +36,7 @@ def encode_csv(headings: Sequence[str], rows: Iterable[Sequence[Cell]], *, separ
 
 
 def encode_rows(rows: Iterable[Sequence[Cell]], *, separator: str = "") -> bytes:
-    """Return further rows for a file that `encode_csv` began."""
+    """Return rows without a byte order mark, such as further rows for a file that `encode_csv` began."""
     text = io.StringIO(newline="")
     delimiter = ";" if (separator or decimal_separator()) == "," else ","
     # Quote everything, in case the spreadsheet splits on both commas and semicolons.

@@ -1,7 +1,8 @@
 """Exports a gradebook as xlsx or CSV, or as CSV for the grade import of Canvas or Moodle.
 
 Our own layouts show each cell as the grid does, even a draft. The import layouts have the points that count
-towards the total, after late penalties. Headings are the same in every language.
+towards the total, after late penalties, or else only the total. They never have both, because the other
+system would add them up and count the work twice. Headings are the same in every language.
 
 A grade that cannot be decrypted is never a blank. Our layouts mark it. The others have no such marker, and
 are refused. The same goes for a draft that wrongly counts as zero (see `false_zeros`).
@@ -10,14 +11,16 @@ are refused. The same goes for a draft that wrongly counts as zero (see `false_z
 import asyncio
 import io
 from collections.abc import Iterator
+from dataclasses import dataclass
 from decimal import Decimal
 from enum import StrEnum
 from pathlib import Path
 
+from lms_desktop.assessment.grading_scheme import HUNDRED_PERCENT
 from lms_desktop.assessment.term_totals import TermTotal
 from lms_desktop.assessment.totals import Treatment
-from lms_desktop.client.errors import CannotDecryptError
-from lms_desktop.client.files.csv_export import encode_csv
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.files.csv_export import encode_csv, encode_rows
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeMark, grade_label
@@ -29,7 +32,25 @@ from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _, decimal_separator
 
 SheetRow = list[str | Decimal]
+DEFAULT_TOTAL_TITLE = "Course total"
 _UNITS = ("percent", "grade")
+_NAMES_SHOWN = 3
+
+# Canvas's lib/gradebook_importer.rb silently drops a column whose title contains one of these. The exception
+# is a column named exactly "Override Score", which sets Canvas's own override of the final grade.
+_CANVAS_IGNORED_TITLES = (
+    "Current Score",
+    "Current Points",
+    "Current Grade",
+    "Final Score",
+    "Final Points",
+    "Final Grade",
+    "Override Score",
+    "Override Grade",
+)
+_CANVAS_OVERRIDE_TITLE = "Override Score"
+_CANVAS_STUDENT_HEADINGS = ("Student", "ID", "SIS User ID", "SIS Login ID", "Section")
+_MOODLE_MAX_GRADE = 100  # See `insert_grade_record` in Moodle's grade/import/csv/classes/load_data.php.
 
 
 class GradebookFormat(StrEnum):
@@ -38,21 +59,115 @@ class GradebookFormat(StrEnum):
     CANVAS = "canvas"
     MOODLE = "moodle"
 
+    @property
+    def is_for_import(self) -> bool:
+        """Whether another system reads the file, rather than a person."""
+        return self in (GradebookFormat.CANVAS, GradebookFormat.MOODLE)
+
+
+@dataclass(frozen=True, slots=True)
+class TotalColumn:
+    """The one column that replaces the assignments in a file for Canvas or Moodle.
+
+    It holds each student's total as the gradebook shows it, after any override.
+
+    Attributes:
+        as_letters: Write the grade on the course's scale, instead of a number out of 100.
+    """
+
+    title: str = DEFAULT_TOTAL_TITLE
+    as_letters: bool = False
+
+
+def default_total_title(book: Gradebook) -> str:
+    """Return a title under which a term's total cannot be mistaken for the course's."""
+    return f"{book.period.name} total" if book.period else DEFAULT_TOTAL_TITLE
+
 
 async def export_gradebook(
-    book: Gradebook, path: Path, layout: GradebookFormat = GradebookFormat.CSV
+    book: Gradebook,
+    path: Path,
+    layout: GradebookFormat = GradebookFormat.CSV,
+    total: TotalColumn | None = None,
 ) -> Path:
     """Write a fully loaded gradebook atomically and return the path.
 
+    Args:
+        total: Only for Canvas and Moodle. Our own layouts always have the total.
+
     Raises:
-        FileWriteError: The file cannot be written.
-        CannotDecryptError: The layout is for Canvas or Moodle, and a grade that counts is unreadable.
-        InvalidInputError: The layout is for Canvas or Moodle, and would contain a false zero.
+        FileWriteError: The file cannot be written. See also `require_exportable`.
     """
-    if layout in (GradebookFormat.CANVAS, GradebookFormat.MOODLE):
-        _require_readable(book)
-        require_no_false_zeros(book, book.lines)
-    return await asyncio.to_thread(lambda: write_file(path, _encode(book, layout)))
+    require_exportable(book, layout, total)
+    return await asyncio.to_thread(lambda: write_file(path, _encode(book, layout, total)))
+
+
+def require_exportable(book: Gradebook, layout: GradebookFormat, total: TotalColumn | None) -> None:
+    """Refuse a file for Canvas or Moodle that would give a student a wrong grade there.
+
+    Raises:
+        CannotDecryptError: A grade that counts is unreadable.
+        InvalidInputError: The file would contain a false zero, or `total` cannot be imported.
+    """
+    if not layout.is_for_import:
+        return
+    _require_readable(book)
+    require_no_false_zeros(book, book.lines)
+    if total is None:
+        return
+    if not total.title:
+        raise InvalidInputError(_("Enter a title for the total's column."))
+    if total.as_letters and not book.scheme.scale:
+        raise InvalidInputError(
+            _("This course has no letter grades."), hint=_("Choose a grading scale, or export percentages.")
+        )
+    if layout is GradebookFormat.CANVAS:
+        _require_canvas_total(book, total)
+
+
+def _require_canvas_total(book: Gradebook, total: TotalColumn) -> None:
+    sets_override = total.title == _CANVAS_OVERRIDE_TITLE and not total.as_letters
+    if _is_reserved_in_canvas(total.title) and not sets_override:
+        raise InvalidInputError(
+            _("Canvas does not import a column named “{title}”.").format(title=total.title),
+            hint=_("Choose another title, such as “{title}”.").format(title=DEFAULT_TOTAL_TITLE),
+        )
+    if any(str(_total_cell(book, line, total)).upper() == EXEMPT_MARKER for line in book.lines):
+        raise InvalidInputError(
+            _("Canvas would read the grade “{grade}” as excused.").format(grade=EXEMPT_MARKER),
+            hint=_("Export percentages instead."),
+        )
+
+
+def _is_reserved_in_canvas(title: str) -> bool:
+    return title in _CANVAS_STUDENT_HEADINGS or any(part in title for part in _CANVAS_IGNORED_TITLES)
+
+
+def list_import_warnings(book: Gradebook, layout: GradebookFormat, total: TotalColumn | None) -> list[str]:
+    """Return what the user should know before importing this file into Canvas or Moodle."""
+    if not layout.is_for_import:
+        return []
+    drafts = [line.name for line in book.lines if any(cell.is_draft for cell in line.cells)]
+    blank = [line.name for line in book.lines if total and _total_cell(book, line, total) == ""]
+    too_high = [
+        line.name
+        for line in book.lines
+        if layout is GradebookFormat.MOODLE
+        and any(
+            isinstance(cell, Decimal) and cell > _MOODLE_MAX_GRADE for cell in _grades(book, line, total, "")
+        )
+    ]
+    has_canvas_items = layout is GradebookFormat.CANVAS and total is None
+    ignored = [title for title in _unique_titles(book) if has_canvas_items and _is_reserved_in_canvas(title)]
+    warnings = (
+        ([] if book.include_drafts else drafts, _("Unreleased grades are left out for {names}.")),
+        (blank, _("There is no total for {names}. Importing an empty cell can clear an existing grade.")),
+        (too_high, _("Moodle may refuse the file, because it has a grade above 100 for {names}.")),
+        (ignored, _("Canvas does not import a column named {names}. Rename it in the file.")),
+    )
+    return [
+        text.format(names=summarize_names(names, shown=_NAMES_SHOWN)) for names, text in warnings if names
+    ]
 
 
 def _require_readable(book: Gradebook) -> None:
@@ -66,16 +181,19 @@ def _require_readable(book: Gradebook) -> None:
         )
 
 
-def _encode(book: Gradebook, layout: GradebookFormat) -> bytes:
+def _encode(book: Gradebook, layout: GradebookFormat, total: TotalColumn | None) -> bytes:
     match layout:
         case GradebookFormat.XLSX:
             return _encode_xlsx(_own_rows(book))
         case GradebookFormat.CSV:
-            return _encode_csv(_own_rows(book), decimal_separator())
+            headings, *body = _as_text(_own_rows(book), decimal_separator())
+            return encode_csv(headings, body)
         case GradebookFormat.CANVAS:
-            return _encode_csv(_canvas_rows(book), ".")
+            # No byte order mark: Ruby's csv refuses one before a quoted heading.
+            return encode_rows(_as_text(_canvas_rows(book, total), "."), separator=".")
         case GradebookFormat.MOODLE:
-            return _encode_csv(_moodle_rows(book), ".")
+            headings, *body = _as_text(_moodle_rows(book, total), ".")
+            return encode_csv(headings, body, separator=".")
 
 
 def _number(hundredths: int | None) -> str | Decimal:
@@ -129,7 +247,15 @@ def _result(book: Gradebook, total: GradebookLine | TermTotal) -> SheetRow:
     return [_number(total.percent), grade_label(book.scheme, total)]
 
 
-def _counted_points(line: GradebookLine, exempt: str) -> SheetRow:
+def _total_cell(book: Gradebook, line: GradebookLine, total: TotalColumn) -> str | Decimal:
+    percent, letter = _result(book, line)
+    return letter if total.as_letters else percent
+
+
+def _grades(book: Gradebook, line: GradebookLine, total: TotalColumn | None, exempt: str) -> SheetRow:
+    """Return a student's grades in an import layout: the total, or else the points that count."""
+    if total is not None:
+        return [_total_cell(book, line, total)]
     assert line.total is not None
     markers = {Treatment.EXEMPT: exempt, Treatment.UNGRADED: ""}
     return [markers.get(part.treatment, _number(part.earned)) for part in line.total.contributions]
@@ -141,24 +267,26 @@ def _unique_titles(book: Gradebook) -> list[str]:
     return [title if titles.count(title) == 1 else f"{title} #{n}" for n, title in enumerate(titles, 1)]
 
 
-def _canvas_rows(book: Gradebook) -> Iterator[SheetRow]:
-    yield ["Student", "ID", "SIS User ID", "SIS Login ID", "Section", *_unique_titles(book)]
-    yield ["    Points Possible", "", "", "", "", *(_number(item.points) for item in book.items)]
+def _canvas_rows(book: Gradebook, total: TotalColumn | None) -> Iterator[SheetRow]:
+    titles = [total.title] if total else _unique_titles(book)
+    maximums = [HUNDRED_PERCENT] if total else [item.points for item in book.items]
+    yield [*_CANVAS_STUDENT_HEADINGS, *titles]
+    yield ["    Points Possible", "", "", "", "", *map(_number, maximums)]
     for line in book.lines:
-        yield [line.name, "", "", line.username, "", *_counted_points(line, EXEMPT_MARKER)]
+        yield [line.name, "", "", line.username, "", *_grades(book, line, total, EXEMPT_MARKER)]
 
 
-def _moodle_rows(book: Gradebook) -> Iterator[SheetRow]:
-    yield ["Username", "Full name", *_unique_titles(book)]
+def _moodle_rows(book: Gradebook, total: TotalColumn | None) -> Iterator[SheetRow]:
+    titles = [total.title] if total else _unique_titles(book)
+    yield ["Username", "Full name", *titles]
     for line in book.lines:
-        yield [line.username, line.name, *_counted_points(line, "")]  # Moodle has no marker for exempt
+        yield [line.username, line.name, *_grades(book, line, total, "")]  # Moodle has no marker for exempt
 
 
-def _encode_csv(rows: Iterator[SheetRow], separator: str) -> bytes:
-    headings, *body = (
+def _as_text(rows: Iterator[SheetRow], separator: str) -> list[list[str]]:
+    return [
         [cell if isinstance(cell, str) else str(cell).replace(".", separator) for cell in row] for row in rows
-    )
-    return encode_csv(headings, body, separator=separator)
+    ]
 
 
 def _encode_xlsx(rows: Iterator[SheetRow]) -> bytes:

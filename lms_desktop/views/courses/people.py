@@ -6,6 +6,7 @@ from collections.abc import Collection, Sequence
 from functools import partial
 
 from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.courses.groups import describe_ungrouped
 from lms_desktop.client.key_sharing.hand_over import can_open_keys
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
@@ -27,6 +28,7 @@ from lms_desktop.views.people.resets import ResetPassphrasesDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.student_links import student_link
 from lms_desktop.views.widgets.common import (
+    Banner,
     attach_menu,
     button,
     escape_mnemonics,
@@ -107,6 +109,7 @@ class CoursePeoplePage(Page):
         self.unenrol = button(_("Unenrol"), "course.unenrol", on_click=self._unenrol_selected)
         self.unenrol.setEnabled(False)
         self._pending = PendingAccessBanner(self.session, self.tasks)
+        self._ungrouped = Banner()
         self.table.row_selected.connect(self._on_selection_changed)
         actions = FlowLayout(
             wrap_layout(hbox(self.reset_button, self.unenrol)),
@@ -118,8 +121,9 @@ class CoursePeoplePage(Page):
             self.enrol,
             first_at_left=True,
         )
+        notices = self._ungrouped, self._pending
         self.set_content(
-            wrap_layout(vbox(actions, self.table, self._pending, gap=10, margins=(0, 10, 0, 16), stretch=1))
+            wrap_layout(vbox(actions, self.table, *notices, gap=10, margins=(0, 10, 0, 16), stretch=1))
         )
 
     def _student_of(self, member: MemberRow) -> tuple[int, str] | None:
@@ -158,6 +162,9 @@ class CoursePeoplePage(Page):
         self.invitations_button.setVisible(bool(self._invited_ids) and can_manage)
         self.table.set_rows(details.members)
         self.table.setColumnHidden(GROUP_COLUMN, not details.groups)
+        self._ungrouped.set_message(
+            describe_ungrouped(details.row, details.groups, details.members), "accent"
+        )
 
     def _format_groups(self, member: MemberRow) -> str:
         groups = self.details.groups if self.details else ()

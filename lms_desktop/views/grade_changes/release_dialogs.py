@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence, Set
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.courses.groups import StudentGroup
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.grading.grade_revisions import GradeConflict, find_grade_conflict, load_grade_history
@@ -20,6 +21,7 @@ from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.views.grade_changes.change_history import history_card
 from lms_desktop.views.grade_changes.preview import ChangesTable, add_selection_links, conflict_banner
+from lms_desktop.views.screen.group_filter import describe_scope
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, hbox, label, relabel, set_visible, vbox
@@ -41,6 +43,7 @@ class ReleaseDialog(Dialog):
         already_released: The students whose grade has not changed since its release.
         student: The only student to select at first. By default everyone who is ready is selected, except
             students whose scanned script needs checking.
+        group: List and release only the grades of its students.
     """
 
     def __init__(
@@ -52,11 +55,15 @@ class ReleaseDialog(Dialog):
         on_released: Callable[[], None],
         *,
         student: int | None = None,
+        group: StudentGroup | None = None,
     ) -> None:
         title = _("Release grades for “{title}”").format(title=preview.title)
         super().__init__(parent, "release", title, "", context.messages, risk="visible", width=960)
         self._context = context
+        if group is not None:
+            preview = preview.without_others(group.students)
         self._preview = preview
+        self._scope = describe_scope(group)
         self._ready = frozenset(line.row.student for line in preview.lines if line.will_release)
         self._already_released = {line.row.student for line in preview.lines} & already_released - self._ready
         to_check = {line.row.student for line in preview.lines if line.needs_check}
@@ -187,7 +194,9 @@ class ReleaseDialog(Dialog):
             (ungraded, ngettext("{n} student has no grade.", "{n} students have no grade.", ungraded)),
         )
         first = _("{n} will be released now.").format(n=ready)
-        return " ".join([first, *(text.format(n=count) for count, text in others if count)])
+        return " ".join(
+            [self._scope, first, *(text.format(n=count) for count, text in others if count)]
+        ).strip()
 
     async def _release(self) -> None:
         preview = self._preview.only_for(self._selected)

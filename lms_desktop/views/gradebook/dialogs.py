@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import dataclasses
 import statistics
 from collections import Counter
 from collections.abc import Sequence
@@ -13,6 +14,7 @@ from msgspec.structs import replace
 from PySide6.QtWidgets import QProgressBar, QWidget
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule
+from lms_desktop.client.courses.groups import StudentGroup
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.exports import remember_export, remember_printout
@@ -53,6 +55,7 @@ from lms_desktop.views.gradebook.terms import TermField
 from lms_desktop.views.grading.sheet_preview import GradeSheetPreview
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.confirmations import notify_done
+from lms_desktop.views.screen.group_filter import add_scope, describe_scope, select_rows
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.bar_chart import Bar, BarChart, percent_histogram
 from lms_desktop.views.widgets.common import hbox, label, named, relabel, set_visible
@@ -158,10 +161,22 @@ def _add_changes(dialog: Dialog, affected: Sequence[changes.GradeChange]) -> Non
     table.show_changes(affected)
 
 
-async def confirm_delete_column(parent: QWidget, context: PageContext, course: int, item: GradeItem) -> None:
-    """Ask before deleting a manual column."""
+def _show_scope(dialog: Dialog, group: StudentGroup | None) -> None:
+    if group is not None:
+        dialog.add(label(describe_scope(group), "strong", wrap=True))
+
+
+def _narrow_to_group(book: Gradebook, group: StudentGroup | None) -> Gradebook:
+    return dataclasses.replace(book, lines=select_rows(book.lines, group))
+
+
+async def confirm_delete_column(
+    parent: QWidget, context: PageContext, course: int, item: GradeItem, *, is_filtered: bool
+) -> None:
+    """Ask before deleting a manual column. `is_filtered` means that the user sees only one of its groups."""
+    question = _("Delete “{title}” for all groups?") if is_filtered else _("Delete “{title}”?")
     prompt = ConfirmPrompt(
-        _("Delete “{title}”?").format(title=item.title),
+        question.format(title=item.title),
         _("Its grades will be removed too. To keep them, choose “Not counted” in the grading scheme."),
         _("&Delete"),
         danger=True,
@@ -183,6 +198,7 @@ class ColumnReleaseDialog(Dialog):
     Args:
         drafts: Each student who has a draft in the column, with that cell.
         affected: What releasing all of them would change.
+        group: The group to which `drafts` are limited.
     """
 
     def __init__(
@@ -193,6 +209,7 @@ class ColumnReleaseDialog(Dialog):
         item: GradeItem,
         drafts: Sequence[tuple[GradebookLine, GradebookCell]],
         affected: Sequence[changes.GradeChange],
+        group: StudentGroup | None,
     ) -> None:
         title = _("Release “{title}”?").format(title=item.title)
         super().__init__(parent, "release_column", title, "", context.messages, risk="visible", width=720)
@@ -221,6 +238,7 @@ class ColumnReleaseDialog(Dialog):
         actions = hbox(label(notice, "muted", wrap=True), stretch=0)
         add_selection_links(actions, "release_column", everyone, self._select)
         conflicts = [line.name for line, cell in drafts if cell.has_conflict]
+        _show_scope(self, group)
         self.add(conflict_banner(conflicts), self.table, actions, self._effects, None)
         self._select(everyone)
         self.on_submit = self._release
@@ -242,9 +260,11 @@ class ColumnReleaseDialog(Dialog):
         await notify_done(self._session, self.messages, text)
 
 
-async def confirm_release_column(parent: QWidget, context: PageContext, course: int, item: GradeItem) -> None:
-    """Ask which drafts of a manual column or of overrides to release."""
-    book = await load_gradebook(context.session, course=course, former=True)
+async def confirm_release_column(
+    parent: QWidget, context: PageContext, course: int, item: GradeItem, group: StudentGroup | None = None
+) -> None:
+    """Ask which drafts of a manual column or of overrides to release, in the course or in one `group`."""
+    book = _narrow_to_group(await load_gradebook(context.session, course=course, former=True), group)
     drafts = [
         (line, cell)
         for line in book.lines
@@ -252,13 +272,13 @@ async def confirm_release_column(parent: QWidget, context: PageContext, course: 
         if column.id == item.id and cell.is_draft
     ]
     if not drafts:
-        context.messages.info(_("This column has no drafts to release."))
+        context.messages.info(add_scope(_("This column has no drafts to release."), group))
         return
     students = {line.student for line, _cell in drafts}
     affected = await changes.preview_changes(
         context.session, course, changes.release_drafts(item.id, students)
     )
-    ColumnReleaseDialog(parent, context, course, item, drafts, affected).open()
+    ColumnReleaseDialog(parent, context, course, item, drafts, affected, group).open()
 
 
 def add_progress_bar(dialog: Dialog) -> QProgressBar:
@@ -346,7 +366,12 @@ class GradeStatisticsDialog(Dialog):
     """Charts the distribution of the totals, or of the latest grades in one column."""
 
     def __init__(
-        self, parent: QWidget, context: PageContext, book: Gradebook, item: GradeItem | None
+        self,
+        parent: QWidget,
+        context: PageContext,
+        book: Gradebook,
+        item: GradeItem | None,
+        group: StudentGroup | None = None,
     ) -> None:
         super().__init__(
             parent, "statistics", _("Grade distribution"), _("Close"), context.messages, width=720
@@ -360,6 +385,7 @@ class GradeStatisticsDialog(Dialog):
         self._scale = BarChart("statistics.scale", _("Students by grade"))
         by_grade = form_field(_("Students by grade"), self._scale)
         set_visible(by_grade, bool(book.scheme.scale))
+        _show_scope(self, group)
         self.add(choice, self._summary, form_field(_("Students by percentage"), self._histogram), by_grade)
         choice.setCurrentIndex(book.items.index(item) + 1 if item in book.items else 0)
         choice.currentIndexChanged.connect(self._show_column)
@@ -401,10 +427,17 @@ async def print_reports(page: Page, paths: list[Path]) -> None:
 
 
 class GradeReportsDialog(Dialog):
-    """Writes a signed report for every student, with progress. Cancel stops it."""
+    """Writes a signed report for each student of the course or `group`, with progress. Cancel stops it."""
 
     def __init__(
-        self, parent: Page, course: int, folder: Path, *, term: SchoolTerm | None, then_print: bool
+        self,
+        parent: Page,
+        course: int,
+        folder: Path,
+        *,
+        term: SchoolTerm | None,
+        group: StudentGroup | None,
+        then_print: bool,
     ) -> None:
         context = parent.context
         super().__init__(
@@ -417,6 +450,7 @@ class GradeReportsDialog(Dialog):
         self._session = context.session
         self._course = course
         self._term = term.id if term else None
+        self._group = group
         self._folder = folder
         self._saved: list[Path] = []
         if then_print:
@@ -428,6 +462,7 @@ class GradeReportsDialog(Dialog):
         self.add(label(text.format(folder=folder), wrap=True))
         if term is not None:
             self.add(label(_("They cover only {term}.").format(term=term.full_name), "strong", wrap=True))
+        _show_scope(self, group)
         self._bar = add_progress_bar(self)
         self.on_submit = self._save
 
@@ -437,7 +472,7 @@ class GradeReportsDialog(Dialog):
 
     async def _save(self) -> None:
         self._bar.show()
-        book = await load_book_to_sign(self._session, self._course, self._term)
+        book = _narrow_to_group(await load_book_to_sign(self._session, self._course, self._term), self._group)
         self._bar.setMaximum(len(book.lines))
         self._saved = await save_reports(self._session, book, self._folder, self._bar.setValue)
         count = len(self._saved)

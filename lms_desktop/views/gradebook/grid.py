@@ -423,9 +423,11 @@ class GradeGrid(QTableView, ViewStateMixin):
 
     Emits `student_clicked(line)` on a click on a name, or on Alt+Enter in its row.
     Emits `year_requested` when it undoes an entry in a column that `show_term` has hidden.
+    Emits `student_requested(id)` before it undoes an entry, in case that student's row is not shown.
     """
 
     year_requested = Signal()
+    student_requested = Signal(object)
     open_requested = Signal()
     student_clicked = Signal(object)
     paste_requested = Signal(str)
@@ -517,6 +519,10 @@ class GradeGrid(QTableView, ViewStateMixin):
             self._is_override_used = True
             self._update_hidden_columns()
 
+    def set_filtered(self, is_filtered: bool) -> None:
+        """Say whether the rows, and so the averages, are those of one group."""
+        self._average_caption.setText(_("Group average") if is_filtered else _("Class average"))
+
     def show_term(self, term: int | None) -> None:
         """Hide the totals and columns of everything but the term with this ID. None shows the whole year."""
         self._term_id = term
@@ -582,6 +588,7 @@ class GradeGrid(QTableView, ViewStateMixin):
 
     def _undo_entry(self) -> None:
         if inverse := self.rows.take_undo():
+            self.student_requested.emit(inverse.student)
             self._select_cell(inverse.student, inverse.item.id)
             if self.isColumnHidden(self.currentIndex().column()):
                 self.year_requested.emit()

@@ -13,13 +13,14 @@ from PySide6.QtCore import QSignalBlocker
 from PySide6.QtWidgets import QCheckBox
 from shiboken6 import isValid
 
+from lms_desktop.client.courses.groups import load_course_groups
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.file_names import portable_name, summarize_names
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.editing import CellEdit, immediate_edits, save_edits
-from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
+from lms_desktop.client.gradebook.export import GradebookFormat, TotalColumn, export_gradebook
 from lms_desktop.client.gradebook.false_zeros import describe_false_zeros
 from lms_desktop.client.gradebook.grade_transfers import list_offers
 from lms_desktop.client.gradebook.loading import GradebookLoader
@@ -36,11 +37,13 @@ from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.gradebook import dialogs
+from lms_desktop.views.gradebook.export_dialog import GradeExportDialog
 from lms_desktop.views.gradebook.grade_transfers import AcceptGradesDialog
 from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN, GradeGrid, summarize_columns
 from lms_desktop.views.gradebook.headers import ITEM_WIDTH, NAME_WIDTH, ROW_HEIGHT
 from lms_desktop.views.gradebook.scheme_dialog import SchemeDialog
 from lms_desktop.views.gradebook.terms import PeriodSelector
+from lms_desktop.views.screen.group_filter import GroupFilter, select_rows
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.student_links import open_student
 from lms_desktop.views.widgets.common import (
@@ -116,6 +119,10 @@ class GradebookPage(Page, ViewStateMixin):
             lambda _index: self.table.show_term(self._period.currentData())
         )
         self.table.year_requested.connect(lambda: self._period.setCurrentIndex(0))
+        self._groups = GroupFilter("gradebook.group", context)
+        self._groups.changed.connect(self._change_group)
+        self.table.student_requested.connect(self._groups.reveal)
+        self._ungrouped = Banner()
         self._choose_terms = button(
             _("C&hoose terms ..."),
             "gradebook.choose_terms",
@@ -140,8 +147,9 @@ class GradebookPage(Page, ViewStateMixin):
         self._create_actions()
         header = hbox(
             self._period,
+            self._groups,
             FlowLayout(self._drafts, self._export_menu, self._more, self._term_grades, self._release),
-            stretch=1,
+            stretch=2,
         )
         legend = hbox(
             pill(_("Draft"), "warning"),
@@ -152,13 +160,13 @@ class GradebookPage(Page, ViewStateMixin):
         )
         grid = vbox(self.table, self._empty)
         content = wrap_layout(vbox(header, grid, legend, gap=4, margins=(0, 4, 0, 2), stretch=1))
-        notices = critical(self._false_zeros), self._undecided, self._offers
+        notices = critical(self._false_zeros), self._undecided, self._offers, self._ungrouped
         self.set_content(ContentWithNotices(content, *notices))
 
     def _create_actions(self) -> None:
         start = partial(self.tasks.start, key="action")
         exports = [
-            (layout, "table", _(text), partial(self._choose_export, layout))
+            (layout, "table", _(text), partial(self._start_export, layout))
             for layout, text in _EXPORTS.items()
         ]
         choose = self._choose_report_folder
@@ -240,14 +248,16 @@ class GradebookPage(Page, ViewStateMixin):
         )
         book = loader.book
         course = loader.book.course
+        groups = await load_course_groups(self.session, course)
         first_screen = []
         term = None
         if not self.is_loaded:
             term = current_term(book.terms, to_local(now_ms(), self.context.zone).date())
             first_screen = await self._load_first_screen(loader, term)
         self._loader = loader
-        self._stale = {line.student for line in book.lines}
-        self.table.show_book(book)
+        self._groups.show_groups(self._course, groups.groups)
+        self._ungrouped.set_message(groups.notice, "accent")
+        self._show_students(book)
         self._show_terms(book, term)
         self.table.show_extras(self._extras.isChecked())
         self.table.show_lines(first_screen)
@@ -262,6 +272,18 @@ class GradebookPage(Page, ViewStateMixin):
             action.setVisible(course.is_staff and not course.archived)
         self._start_loading(loader)
         await self._load_offers()
+
+    def _show_students(self, book: Gradebook) -> None:
+        """Give the grid only the chosen group's rows, so that nothing done in it can reach the others."""
+        lines = select_rows(book.lines, self._groups.group)
+        self._stale = {line.student for line in lines}
+        self.table.show_book(replace(book, lines=lines))
+        self.table.set_filtered(self._groups.group is not None)
+
+    def _change_group(self) -> None:
+        if self._loader is not None:
+            self._show_students(self._loader.book)
+            self._start_loading(self._loader)
 
     async def _load_first_screen(
         self, loader: GradebookLoader, term: SchoolTerm | None
@@ -320,7 +342,7 @@ class GradebookPage(Page, ViewStateMixin):
         self.table.commit_editor()
 
     def _reload_lines(self, students: frozenset[int]) -> None:
-        self._stale |= students
+        self._stale |= students.intersection(line.student for line in self.table.rows.rows)
         if self._loader is not None and self._line_task.done():
             self._start_loading(self._loader)
 
@@ -369,7 +391,7 @@ class GradebookPage(Page, ViewStateMixin):
             for term, n in counts.items()
         )
         self._outdated.set_message(" ".join(messages), "warning")
-        if not self._has_shared_grades:
+        if not self._has_shared_grades and self._groups.group is None:
             self._has_shared_grades = True
             self.context.run_in_background(share_issued_grades(self.session, book))
 
@@ -491,7 +513,9 @@ class GradebookPage(Page, ViewStateMixin):
         dialogs.ManualColumnDialog(self, self.context, self.table.rows.book, item).open()
 
     async def _delete_column(self) -> None:
-        await dialogs.confirm_delete_column(self, self.context, self._course, self._require_item(manual=True))
+        item = self._require_item(manual=True)
+        is_filtered = self._groups.group is not None
+        await dialogs.confirm_delete_column(self, self.context, self._course, item, is_filtered=is_filtered)
 
     async def _release_column(self) -> None:
         from lms_desktop.views.grade_changes.release_dialogs import (
@@ -500,13 +524,14 @@ class GradebookPage(Page, ViewStateMixin):
         from lms_desktop.views.quizzes.monitor.quiz_answers import BackgroundScoring
 
         item = self._require_item()
+        group = self._groups.group
         self.table.commit_editor()  # Alt+R leaves the focus in the cell
         await asyncio.sleep(0)  # lets that save take its lock
         for lock in list(self._cell_locks.values()):
             async with lock:  # include the grade that was typed last
                 pass
         if item.assignment is None:
-            await dialogs.confirm_release_column(self, self.context, self._course, item)
+            await dialogs.confirm_release_column(self, self.context, self._course, item, group)
             return
         former = [line.student for line in self.table.rows.rows if line.former]
         scoring = None
@@ -519,7 +544,9 @@ class GradebookPage(Page, ViewStateMixin):
             for line in preview.lines
             if line.row.released and not line.row.has_unreleased_changes
         }
-        dialog = ReleaseDialog(self, self.context, preview, released, self.context.refresh_status)
+        dialog = ReleaseDialog(
+            self, self.context, preview, released, self.context.refresh_status, group=group
+        )
         if scoring is not None:
             await scoring.add_warnings(dialog)
         dialog.open()
@@ -531,30 +558,48 @@ class GradebookPage(Page, ViewStateMixin):
         if item is None or item.assignment is None or not item.assignment.content.expects_work:
             raise InvalidInputError(_("Select a cell in the column of an assignment or quiz first."))
         NewMessageDialog(
-            self, self.context, course=self._course, assignment=item.assignment.assignment
+            self,
+            self.context,
+            course=self._course,
+            assignment=item.assignment.assignment,
+            group=self._groups.group,
         ).open()
 
     async def _show_statistics(self) -> None:
         dialogs.GradeStatisticsDialog(
-            self, self.context, await self._complete_book(), self._selected_item()
+            self, self.context, await self._complete_book(), self._selected_item(), self._groups.group
         ).open()
 
-    def _choose_export(self, layout: GradebookFormat) -> None:
+    def _start_export(self, layout: GradebookFormat) -> None:
+        if layout.is_for_import:
+            self.tasks.start(self._ask_what_to_export(layout), busy=self._export_menu)
+        else:
+            self._choose_export(layout, None)
+
+    async def _ask_what_to_export(self, layout: GradebookFormat) -> None:
+        book = await self._complete_book()
+        dialog = GradeExportDialog(self, self.messages, book, layout, self._groups.group)
+        dialog.accepted.connect(lambda: self._choose_export(layout, dialog.total))
+        dialog.open()
+
+    def _choose_export(self, layout: GradebookFormat, total: TotalColumn | None) -> None:
         title = _("{title} gradebook").format(title=self.table.rows.book.title)
         if self._period.currentData() is not None:
             title = f"{title} - {self._period.currentText()}"
+        if self._groups.group is not None:
+            title = f"{title} - {self._groups.group.title}"
         name = portable_name(title, suffix=".xlsx" if layout is GradebookFormat.XLSX else ".csv")
         choose_save_path(
             self,
             _("Export gradebook"),
             name,
-            lambda path: self.tasks.start(self.export(path, layout), busy=self._export_menu),
+            lambda path: self.tasks.start(self.export(path, layout, total), busy=self._export_menu),
         )
 
-    async def export(self, path: Path, layout: GradebookFormat) -> None:
-        """Write the gradebook to a file once every line has loaded."""
+    async def export(self, path: Path, layout: GradebookFormat, total: TotalColumn | None = None) -> None:
+        """Write the period and the students that are shown to a file, once every line has loaded."""
         book = await self._complete_book()
-        await export_gradebook(book, path, layout)
+        await export_gradebook(book, path, layout, total)
         await remember_export(self.session, path)
         text = _("Exported {name}").format(name=path.name)
         if warning := describe_false_zeros(book, book.lines):
@@ -566,11 +611,16 @@ class GradebookPage(Page, ViewStateMixin):
         choose_folder(self, _("Save signed reports"), partial(self.save_reports, then_print=then_print))
 
     def save_reports(self, folder: Path, *, then_print: bool = False) -> None:
-        """Offer to write every student's signed report into a subfolder named after the course."""
+        """Offer to write each shown student's signed report into a subfolder named after the course."""
         book = self.table.rows.book
         term = next((term for term in book.terms if term.id == self._period.currentData()), None)
         dialogs.GradeReportsDialog(
-            self, self._course, folder / portable_name(book.title), term=term, then_print=then_print
+            self,
+            self._course,
+            folder / portable_name(book.title),
+            term=term,
+            group=self._groups.group,
+            then_print=then_print,
         ).open()
 
     def _open_term_grades(self, term: int | None) -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from PySide6.QtGui import QAction
 
+from lms_desktop.client.courses.groups import StudentGroup
 from lms_desktop.client.exports import remember_export
 from lms_desktop.client.grading.grading_list import GradingList
 from lms_desktop.client.grading.offline import grade_csv
@@ -18,6 +19,9 @@ from lms_desktop.views.screen.page import Page, Route
 from lms_desktop.views.widgets.common import menu_button
 from lms_desktop.views.widgets.dialogs import choose_file, choose_folder, choose_save_path
 from lms_desktop.views.widgets.icons import icon
+
+# These work on a folder or file of the whole class, and show each student before they change a grade.
+_UNFILTERED_ACTIONS = ("download", "download_scripts", "return", "import_csv")
 
 
 class GradingMenu:
@@ -33,6 +37,7 @@ class GradingMenu:
         self._page = page
         self._save_form = save_form
         self.grading_list: GradingList | None = None
+        self._group: StudentGroup | None = None
         self.button = menu_button(
             "grading.more",
             _("&More"),
@@ -56,6 +61,15 @@ class GradingMenu:
         self.release_action.setObjectName("grading.more.release")
         menu.insertActions(first, [self.message_action, self.release_action])
         menu.insertSeparator(first)
+        unfiltered = (self.button.findChild(QAction, f"grading.more.{name}") for name in _UNFILTERED_ACTIONS)
+        self._plain_labels = {action: action.text() for action in unfiltered}
+
+    def set_group(self, group: StudentGroup | None) -> None:
+        """Limit the export to the group that the page shows, and mark the actions that ignore it."""
+        self._group = group
+        for action, text in self._plain_labels.items():
+            marked = _("{action} (all groups) ...").format(action=text.rstrip(" .…"))
+            action.setText(text if group is None else marked)
 
     def update_student_actions(self, shown: GradingList) -> None:
         """Disable the actions on the selected student while names are hidden, since they reveal the name."""
@@ -109,7 +123,7 @@ class GradingMenu:
         """Ask for a destination and export the grades as CSV."""
         grading_list = self.grading_list
         if grading_list is not None:
-            suggestion = grade_csv.default_csv_name(grading_list)
+            suggestion = grade_csv.default_csv_name(grading_list, self._group.title if self._group else "")
             self._save_form()
             choose_save_path(
                 self._page,
@@ -119,7 +133,10 @@ class GradingMenu:
             )
 
     async def _write(self, assignment: int, path: Path) -> None:
-        written = await grade_csv.export_grades(self._page.session, assignment=assignment, path=path)
+        students = self._group.students if self._group else None
+        written = await grade_csv.export_grades(
+            self._page.session, assignment=assignment, path=path, students=students
+        )
         await remember_export(self._page.session, written)
         text = _("Exported {name}").format(name=written.name)
         self._page.messages.success(text, hint=str(written.parent))

@@ -6,7 +6,8 @@ nothing until grades are released, which is a separate step with a preview.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+import dataclasses
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import PurePosixPath
@@ -15,6 +16,7 @@ from msgspec.structs import replace
 from PySide6.QtWidgets import QAbstractScrollArea, QTabWidget, QWidget
 
 from lms_desktop.assessment.annotations import Annotation, AnnotationKind
+from lms_desktop.client.courses.groups import load_course_groups
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.formatting import now_ms
@@ -41,6 +43,7 @@ from lms_desktop.client.submissions import claims as claims_api
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.courses.work_kinds import WorkKind
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submissions import SubmissionRow
@@ -67,6 +70,7 @@ from lms_desktop.views.grading.work_cache import MAX_PREFETCH_BYTES, PREFETCH_CO
 from lms_desktop.views.messages.new_message import NewMessageDialog
 from lms_desktop.views.quizzes.monitor.quiz_answers import QuizAnswersPane
 from lms_desktop.views.quizzes.monitor.script_answers import ScriptAnswersPane
+from lms_desktop.views.screen.group_filter import GroupFilter, add_scope, select_rows
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.student_links import StudentButton, open_student, student_link
 from lms_desktop.views.viewer.file_actions import FileActions
@@ -121,6 +125,7 @@ class GradingPage(Page):
         | Changes.QUIZZES
         | Changes.DISCUSSIONS
         | Changes.PAPER
+        | Changes.COURSES
     )
     needs_full_width = True
     shortcut_help = (
@@ -169,6 +174,8 @@ class GradingPage(Page):
         self.menu.message_action.triggered.connect(self._message_current)
         self.list = create_student_list(grading_badge, student_link(context, self._student_of))
         self.list.row_selected.connect(self._on_select)
+        self._groups = GroupFilter("grading.group", context)
+        self._groups.changed.connect(self._change_group)
         self._open_files: StoredFiles | None = None  # The set that the displayed file belongs to.
         self._failed_version: SubmissionRow | None = None  # The row as it was when opening failed.
         self.form = GradingForm(context.zone, self.session.person.number)
@@ -186,7 +193,9 @@ class GradingPage(Page):
         self._claims = Banner("", "accent")
         content = QWidget()
         heading = vbox(self._title, self._subtitle, gap=2)
-        header = hbox(heading, self.menu.button, self._next_button, self._release_button, stretch=0)
+        header = hbox(
+            heading, self._groups, self.menu.button, self._next_button, self._release_button, stretch=0
+        )
         content.setLayout(vbox(header, self._claims, splitter, gap=12, margins=(12, 10, 12, 10), stretch=2))
         self.set_content(content)
         for key, action in {
@@ -307,7 +316,7 @@ class GradingPage(Page):
 
     async def load(self) -> None:
         """Reload the list without overwriting edits in progress."""
-        await self._show_loaded(self._load_grading_list())
+        await self._show_loaded(self._load_grading_list(), reloads_groups=True)
 
     async def _load_grading_list(self) -> GradingList:
         return await load_grading_list(
@@ -326,7 +335,7 @@ class GradingPage(Page):
             students = {self._row.student, *(changes.students or ())}
             await self._show_loaded(reload_grading_rows(self.session, grading_list, students))
 
-    async def _show_loaded(self, loading: Awaitable[GradingList]) -> None:
+    async def _show_loaded(self, loading: Awaitable[GradingList], *, reloads_groups: bool = False) -> None:
         saves_before = self.autosaver.completed_saves
         grading_list = await loading
         self.menu.set_grading_list(grading_list)
@@ -336,6 +345,8 @@ class GradingPage(Page):
         if grading_list.row.quiz is not None:
             self._score_quiz(grading_list.row.content.kind)
         grading_list = await self._rubric_actions.prepare(grading_list)
+        if reloads_groups:
+            await self._load_groups(grading_list.course)
         self.show_grading_list(grading_list, is_stale=saves_before != self.autosaver.completed_saves)
         await self._duplicates_banner.load_starter(grading_list.row)
         self._duplicates_banner.set_grading_list(grading_list, self._row)
@@ -343,6 +354,46 @@ class GradingPage(Page):
         header = _("Submissions lost during a system recovery (verified by receipt):")
         lines = [claims_api.format_claim_for_staff(claim, self.context.zone) for claim in claims]
         self._claims.set_message("\n".join((header, *lines)) if claims else "", "accent")
+
+    async def _load_groups(self, course: CourseRow) -> None:
+        groups = await load_course_groups(self.session, course)
+        # The open student must stay. Otherwise the rest of what is being typed would go to someone else.
+        open_student_id = self._row.student if self._row else self._initial_student
+        self._groups.show_groups(course.course, groups.groups, keep=open_student_id)
+
+    def _change_group(self) -> None:
+        if self._grading_list is not None:
+            self._show_students(self._grading_list)
+            if self.list.selected_row() is None:
+                self._select_first(self.list.rows.rows)
+
+    def _select_first(self, rows: Sequence[GradingRow], preferred: int | None = None) -> None:
+        """Select the student with the `preferred` ID, or else the first to grade, or else the first."""
+        candidates = [row for row in rows if row.student == preferred]
+        candidates += [*filter(needs_grading, rows), *rows]
+        if candidates:
+            self.list.select(candidates[0].student)
+
+    def _show_students(self, grading_list: GradingList) -> None:
+        """List and count the chosen group's students. Moving between students follows that list."""
+        rows = select_rows(grading_list.rows, self._groups.group)
+        self.menu.set_group(self._groups.group)
+        self._code_actions.set_grading_list(dataclasses.replace(grading_list, rows=rows))
+        submitted = sum(row.current_submission is not None or row.has_script for row in rows)
+        ungraded = sum(needs_grading(row, self.form.rubric.pinned_criterion) for row in rows)
+        drafts = [row for row in rows if row.has_unreleased_changes or row.has_autosave]
+        self._subtitle.setText(
+            _summary_template(grading_list).format(
+                course_title=grading_list.course.content.title,
+                submitted=submitted,
+                count=len(rows),
+                waiting=ungraded,
+                drafts=sum(not row.is_partly_graded for row in drafts),
+            )
+        )
+        self._release_button.setEnabled(bool(drafts))
+        self._next_button.setEnabled(ungraded > 0)
+        self.list.set_rows(rows)
 
     def show_grading_list(self, grading_list: GradingList, *, is_stale: bool = False) -> None:
         """Update the page. A stale list, which predates the latest save, leaves the form unchanged."""
@@ -356,34 +407,11 @@ class GradingPage(Page):
         self._grading_list = grading_list
         self.form.set_grading_list(grading_list)
         self.form.versions.configure(is_quiz=grading_list.row.quiz is not None)
-        self._code_actions.set_grading_list(grading_list)
         self.menu.update_student_actions(grading_list)
         self._title.setText(grading_list.row.content.title)
-        submitted = sum(row.current_submission is not None or row.has_script for row in grading_list.rows)
-        ungraded = sum(
-            needs_grading(student, self.form.rubric.pinned_criterion) for student in grading_list.rows
-        )
-        drafts = [row for row in grading_list.rows if row.has_unreleased_changes or row.has_autosave]
-        self._subtitle.setText(
-            _summary_template(grading_list).format(
-                course_title=grading_list.course.content.title,
-                submitted=submitted,
-                count=len(grading_list.rows),
-                waiting=ungraded,
-                drafts=sum(not row.is_partly_graded for row in drafts),
-            )
-        )
-        self._release_button.setEnabled(bool(drafts))
-        self._next_button.setEnabled(ungraded > 0)
-        self.list.set_rows(grading_list.rows)
+        self._show_students(grading_list)
         if is_first_load and grading_list.rows:
-            start = next(
-                (student for student in grading_list.rows if needs_grading(student)), grading_list.rows[0]
-            )
-            start = next(
-                (student for student in grading_list.rows if student.student == self._initial_student), start
-            )
-            self.list.select(start.student)
+            self._select_first(self.list.rows.rows, self._initial_student)
             self.list.setFocus()
         elif not is_stale:
             self._update_current_student(grading_list)
@@ -510,7 +538,7 @@ class GradingPage(Page):
             self.move_selection(1)
         if self._row is before:
             self._save_form()
-            self.messages.info(_("You have reached the last student"))
+            self.messages.info(add_scope(_("You have reached the last student"), self._groups.group))
         self._focus_score()
 
     def _find_next_work(self) -> GradingRow | None:
@@ -544,7 +572,7 @@ class GradingPage(Page):
                 self.list.select(item.student)
                 self._focus_score()
                 return
-        self.messages.info(_("No more submissions to grade"))
+        self.messages.info(add_scope(_("No more submissions to grade"), self._groups.group))
 
     def _scroll_work(self, screens: int) -> None:
         if isinstance(self.file.view, QAbstractScrollArea):
@@ -699,6 +727,7 @@ class GradingPage(Page):
         if step is None:
             self.messages.info(_("Nothing to undo"))
             return
+        self._groups.reveal(step.student)
         self.list.select(step.student)
         if self._row is not None and self._row.student == step.student:
             self._undoing = True
@@ -740,7 +769,8 @@ class GradingPage(Page):
     # Comment bank and returned files
 
     def _earlier_feedback(self) -> tuple[Comment, ...]:
-        others = [row for row in self.list.rows.rows if self._row and row.student != self._row.student]
+        rows = self._grading_list.rows if self._grading_list else ()
+        others = [row for row in rows if self._row and row.student != self._row.student]
         return earlier_comments(
             grade_content(self.autosaver.with_local_edits(row)).feedback for row in others
         )
@@ -856,6 +886,7 @@ class GradingPage(Page):
             ).open()
 
     async def _prepare_release(self, only: int | None = None) -> None:
+        group = self._groups.group
         student = self._row
         saved = 0
         if student is not None and self.form.is_dirty and student.released is None:
@@ -876,7 +907,9 @@ class GradingPage(Page):
         already_released = {
             row.student for row in rows if row.released is not None and not row.has_unreleased_changes
         }
-        dialog = ReleaseDialog(self, self.context, preview, already_released, self.refresh, student=only)
+        dialog = ReleaseDialog(
+            self, self.context, preview, already_released, self.refresh, student=only, group=group
+        )
         if self.quiz is not None:
             await self.quiz.scoring.add_warnings(dialog)
         dialog.open()

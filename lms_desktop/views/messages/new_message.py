@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from PySide6.QtWidgets import QProgressBar, QWidget
 
 from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.courses.groups import StudentGroup
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.messages import sending
 from lms_desktop.client.messages.sending import Addressee, SendReport
@@ -30,6 +31,7 @@ class NewMessageDialog(Dialog):
         assignment: What the message is about. Without a `student`, the dialog lists those who have not
             submitted it. It needs a `course`.
         student: The only recipient. If None, the user chooses.
+        group: Offer only its students.
     """
 
     def __init__(
@@ -40,6 +42,7 @@ class NewMessageDialog(Dialog):
         course: int | None = None,
         assignment: int | None = None,
         student: int | None = None,
+        group: StudentGroup | None = None,
     ) -> None:
         is_reminder = assignment is not None and student is None
         title = _("Message students who have not submitted") if is_reminder else _("New message")
@@ -49,6 +52,7 @@ class NewMessageDialog(Dialog):
         self._session = context.session
         self._assignment = assignment
         self._student = student
+        self._group = group
         self.course = DropDown("new_message.course", _("Course"))
         self.course.elide_to(20)
         empty_text = _("Everyone has submitted.") if is_reminder else _("There are no students to message.")
@@ -92,6 +96,8 @@ class NewMessageDialog(Dialog):
         subject = [self.course.currentText()]
         if self._assignment is not None:
             subject.append((await get_assignment(self._session, self._assignment)).content.title)
+        if self._group is not None:
+            subject.append(self._group.title)
         self._subject.set_full_text("  ·  ".join(subject))
         self.course.currentIndexChanged.connect(self._on_course)
         await self._load_students()
@@ -108,6 +114,8 @@ class NewMessageDialog(Dialog):
             )
         else:
             addressees = await sending.list_addressees(self._session, course=course)
+        if self._group is not None:
+            addressees = [row for row in addressees if row.person in self._group.students]
         if self._student is None:
             self.students.set_choices([_to_choice(row, row.is_preselected) for row in addressees])
         else:

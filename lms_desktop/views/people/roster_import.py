@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
@@ -31,12 +32,19 @@ from lms_desktop.client.people.roster.comparison import (
     describe_change,
 )
 from lms_desktop.client.people.roster.files import RosterTable, recall_headings
+from lms_desktop.client.people.roster.groups import (
+    GroupReview,
+    describe_group_review,
+    list_group_reviews,
+    summarize_group_reviews,
+)
 from lms_desktop.client.people.roster.matching import UsernameSource
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.school import limits
 from lms_desktop.school.cohorts.cohorts import EnrolmentRow
+from lms_desktop.school.people.people import AccountRow
 from lms_desktop.views.cohorts.cohorts import confirm_departures
 from lms_desktop.views.people.invitations import MAX_REJECTIONS_SHOWN, show_invitation_result
 from lms_desktop.views.people.resets import ResetPassphrasesDialog
@@ -237,10 +245,13 @@ class ImportRosterDialog(Dialog):
         hint = _("The same person keeps the account and its grades. A different person gets a new account.")
         return vbox(label(hint, "muted", wrap=True), self._matches, hbox(same, other, None))
 
-    def _show_notices(self, plan: RosterPlan, departures: Sequence[EnrolmentRow]) -> None:
+    def _show_notices(
+        self, plan: RosterPlan, departures: Sequence[EnrolmentRow], reviews: Sequence[GroupReview]
+    ) -> None:
         titles = list(dict.fromkeys(row.title for row in departures))
         leaving = _("Students leave {courses}.").format(courses=summarize_names(titles)) if titles else ""
-        self._course_notice.set_message(plan.refusal or leaving, "warning")
+        effects = f"{leaving} {summarize_group_reviews(reviews)}".strip()
+        self._course_notice.set_message(plan.refusal or effects, "warning")
         self._regroups.setVisible(bool(plan.replaced_classes) or self._regroups.isChecked())
         self._erasures.setVisible(bool(plan.unchecked_erasure))
 
@@ -315,8 +326,9 @@ class ImportRosterDialog(Dialog):
             return
         leavers = {leaver.account.person for leaver in plan.departed}
         departures = await importer.preview_roster_departures(self._context.session, plan, leavers)
+        reviews = await list_group_reviews(self._context.session, plan)
         self._is_current = True
-        self._show_plan(plan, departures)
+        self._show_plan(plan, departures, reviews)
         text = _(
             "{new} new, {changed} changed, {unchanged} unchanged, {departed} departed, {skipped} skipped."
         ).format(
@@ -348,10 +360,12 @@ class ImportRosterDialog(Dialog):
                 "numbers instead, choose their column under Username."
             )
 
-    def _show_plan(self, plan: RosterPlan, departures: Sequence[EnrolmentRow] = ()) -> None:
-        self._show_notices(plan, departures)
+    def _show_plan(
+        self, plan: RosterPlan, departures: Sequence[EnrolmentRow] = (), reviews: Sequence[GroupReview] = ()
+    ) -> None:
+        self._show_notices(plan, departures, reviews)
         self.plan = plan
-        self._people.set_rows(_preview_rows(plan))
+        self._people.set_rows(_preview_rows(plan, reviews))
         self._export.setVisible(bool(plan.skipped))
         confirmed = self._departed.selected_people()
         self._departed.set_choices([_leaver_choice(leaver) for leaver in plan.departed])
@@ -457,9 +471,14 @@ def _report(context: PageContext, plan: RosterPlan, result: importer.RosterResul
         context.messages.warning(_("The roster was only partly imported"), hint="\n".join(details))
     if result.notice:
         context.messages.warning(result.notice)
+    if result.group_reviews:
+        context.messages.warning(summarize_group_reviews(result.group_reviews))
 
 
-def _preview_rows(plan: RosterPlan) -> Iterator[ImportRow]:
+def _preview_rows(plan: RosterPlan, reviews: Sequence[GroupReview]) -> Iterator[ImportRow]:
+    group_notes = defaultdict(list)
+    for review in reviews:
+        group_notes[review.username].append(describe_group_review(review))
     for entry in plan.skipped:
         problem = _("Row {line}: {problem}").format(line=entry.line, problem=entry.problem)
         yield ImportRow((entry.name, entry.username, ""), ImportStatus.SKIPPED, (problem,))
@@ -467,13 +486,18 @@ def _preview_rows(plan: RosterPlan) -> Iterator[ImportRow]:
         role = _(ROLE_LABELS[new.person.role]) if new.has_role else ""
         joins = _("Joins {classes}").format(classes=", ".join(new.classes)) if new.classes else ""
         source = _(USERNAME_NOTES[new.username_source]) if new.username_source in USERNAME_NOTES else ""
-        note = " · ".join(filter(None, (source, joins)))
+        note = " · ".join(filter(None, (source, joins, *group_notes[new.person.username])))
         yield ImportRow((new.person.name, new.person.username, role), ImportStatus.READY, (note,))
-    for account, status, note in (
-        *((change.account, ImportStatus.CHANGED, describe_change(change)) for change in plan.changed),
-        *((account, ImportStatus.UNCHANGED, "") for account in plan.unchanged),
-    ):
-        yield ImportRow((account.name, account.username, _(ROLE_LABELS[account.role])), status, (note,))
+    for change in plan.changed:
+        username = (change.rename or change.account).username
+        note = " · ".join((describe_change(change), *group_notes[username]))
+        yield ImportRow(_account_cells(change.account), ImportStatus.CHANGED, (note,))
+    for account in plan.unchanged:
+        yield ImportRow(_account_cells(account), ImportStatus.UNCHANGED, ("",))
+
+
+def _account_cells(account: AccountRow) -> tuple[str, str, str]:
+    return account.name, account.username, _(ROLE_LABELS[account.role])
 
 
 def _leaver_choice(leaver: Leaver) -> PersonChoice:

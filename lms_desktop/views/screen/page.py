@@ -98,6 +98,7 @@ class PageContext:
         attention: Finds the user's students who need attention. Cleared on lock.
         rewrapper: Rewraps students' earlier work in the courses that the user teaches.
         scan_imports: The current or last import of scans, by assignment. Stopped on lock.
+        group_filters: The ID of the group that each course's pages show, by course. None shows all.
     """
 
     session: Session
@@ -120,6 +121,7 @@ class PageContext:
     workspaces: WorkspaceManager
     plan_views: dict[int, PlanViewState] = field(default_factory=dict)
     scan_imports: dict[int, ScanImportJob] = field(default_factory=dict)
+    group_filters: dict[int, int | None] = field(default_factory=dict)
 
     @property
     def zone(self) -> str:

@@ -10,7 +10,7 @@ that the grade is not attributed to a later one. Changing it along with a grade 
 """
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
@@ -56,21 +56,22 @@ GRADE_HEADINGS = (
 _GRADE_ID_PREFIX = "grade-"
 
 
-def default_csv_name(grading_list: GradingList) -> str:
+def default_csv_name(grading_list: GradingList, group_title: str = "") -> str:
     """Return the suggested file name for an assignment's grade export."""
-    return portable_name(
-        f"{grading_list.course.content.title} - {grading_list.row.content.title}", suffix=".csv"
-    )
+    parts = (grading_list.course.content.title, grading_list.row.content.title, group_title)
+    return portable_name(" - ".join(filter(None, parts)), suffix=".csv")
 
 
-async def export_grades(session: Session, *, assignment: int, path: Path) -> Path:
-    """Write an assignment's grades, including drafts, as CSV and return the path.
+async def export_grades(
+    session: Session, *, assignment: int, path: Path, students: Collection[int] | None = None
+) -> Path:
+    """Write the grades of all or some `students`, including drafts, as CSV and return the path.
 
     Raises:
         FileWriteError: The file cannot be written.
         CannotDecryptError: The grading data cannot be decrypted.
     """
-    grading_list = await load_grading_list(session, assignment=assignment)
+    grading_list = await load_grading_list(session, assignment=assignment, students=students)
     return await save_csv(
         path,
         GRADE_HEADINGS,

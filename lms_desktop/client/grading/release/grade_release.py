@@ -105,6 +105,11 @@ class ReleasePreview:
         )
         return dataclasses.replace(self, lines=lines)
 
+    def without_others(self, students: Collection[int]) -> "ReleasePreview":
+        """Return a copy of this preview that neither lists nor releases anyone but `students`."""
+        lines = tuple(line for line in self.lines if line.row.student in students)
+        return dataclasses.replace(self, lines=lines)
+
     @property
     def release_count(self) -> int:
         """The number of grades that will be released."""

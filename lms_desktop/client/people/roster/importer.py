@@ -21,6 +21,7 @@ from lms_desktop.client.people.access import needs_invitation
 from lms_desktop.client.people.roster.columns import RosterField, suggest_mapping
 from lms_desktop.client.people.roster.comparison import Leaver, RosterOptions, RosterPlan, plan_import
 from lms_desktop.client.people.roster.files import RosterTable, read_tables, recall_headings, select_year
+from lms_desktop.client.people.roster.groups import GroupReview, list_group_reviews
 from lms_desktop.client.people.roster.year_classes import YearClasses, load_year_classes
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
@@ -43,12 +44,14 @@ class RosterResult:
         problems: One message for each rejected change or interruption.
         is_complete: Every change was attempted.
         notice: Names the people whom the import left without a way to sign in, or is empty.
+        group_reviews: The students whose groups need attention, even if the import was interrupted.
     """
 
     invited: people.InvitationResult
     problems: list[str] = field(default_factory=list)
     is_complete: bool = False
     notice: str = ""
+    group_reviews: list[GroupReview] = field(default_factory=list)
 
 
 async def open_roster(path: Path, script: str = "") -> tuple[RosterTable, ...]:
@@ -148,6 +151,8 @@ async def import_roster(
     if plan.unchecked_erasure and plan.options.erasures_checked:
         await session.send(RosterCheck(plan.unchecked_erasure), label=_("Import roster"))
     added = len(plan.new)
+    # Found now too, because a repeated import no longer sees the changes that an interrupted one made.
+    expected_reviews = await list_group_reviews(session, plan)
     result = RosterResult(
         await people.add_people(
             session,
@@ -155,7 +160,8 @@ async def import_roster(
             on_progress=lambda done: on_progress(done, added),
             should_stop=should_stop,
             before_inviting=before_inviting,
-        )
+        ),
+        group_reviews=expected_reviews,
     )
     if result.invited.pending or result.invited.unsent:
         return result
@@ -176,6 +182,7 @@ async def import_roster(
             on_progress(done, added + len(steps))
         result.is_complete = True
         result.notice = await _describe_uninvited(session, plan)
+        result.group_reviews = await list_group_reviews(session, plan)  # Reactivation restores a group.
     except ClientError as error:
         result.problems.append(error.message)
     return result

@@ -17,12 +17,12 @@ from lms_desktop.client.gradebook.book import Gradebook, GradebookLine
 from lms_desktop.client.gradebook.change_history import load_change_history
 from lms_desktop.client.gradebook.changes import GradeChange
 from lms_desktop.client.gradebook.explanation import explain_items
-from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
+from lms_desktop.client.gradebook.export import GradebookFormat, TotalColumn, export_gradebook
 from lms_desktop.client.gradebook.false_zeros import list_false_zeros
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.own_gradebooks import load_own_gradebooks
 from lms_desktop.client.gradebook.reports import create_report
-from lms_desktop.client.gradebook.terms import period_results
+from lms_desktop.client.gradebook.terms import narrow_to_term, period_results
 from lms_desktop.client.grading.student.own_grades import load_own_grades
 from lms_desktop.client.report_cards.class_cards import load_card_sheet
 from lms_desktop.client.report_cards.issuing import load_term_sheet
@@ -34,7 +34,7 @@ from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.submissions.work_status import WorkState, WorkStatus
 from lms_desktop.school.years import ALL_COURSES
 from lms_desktop.trust.grade_reports import GradeReport
-from tests.e2e.gradebook.model.oracle import NO_TERM, Course, Status, View
+from tests.e2e.gradebook.model.oracle import NO_TERM, Course, Status, View, letter_for
 from tests.support.files.pdf_text import page_text
 
 Snapshot = tuple[int | None, int | None]
@@ -150,6 +150,18 @@ async def check_own_records(student: Session, book: Gradebook, line: GradebookLi
         expect("total without a history", None, total)
 
 
+async def _check_exported_total(book: Gradebook, predicted: int | None, folder: Path) -> None:
+    """Check the total of a gradebook's only student in the files for Canvas and Moodle."""
+    for layout in (GradebookFormat.CANVAS, GradebookFormat.MOODLE):
+        cells = []
+        for as_letters in (False, True):
+            path = await export_gradebook(book, folder / "total.csv", layout, TotalColumn("Sum", as_letters))
+            *_others, row = csv.DictReader(io.StringIO(path.read_text("utf-8-sig")))
+            cells.append(row["Sum"])
+        percent, letter = cells
+        expect(f"total for {layout}", (_number(percent), letter), (predicted, letter_for(predicted)))
+
+
 async def check_documents(
     staff: Session, book: Gradebook, line: GradebookLine, predicted: View, folder: Path
 ) -> None:
@@ -174,6 +186,9 @@ async def check_documents(
     moodle = await export(GradebookFormat.MOODLE, "Username")
     for title, grade in predicted.grades.items():
         expect(f"exported {title}", _number(moodle[title]), grade and grade[0])
+    await _check_exported_total(book, predicted.total, folder)
+    for term in book.terms:
+        await _check_exported_total(narrow_to_term(book, term.id), predicted.terms.get(term.name), folder)
     pdf = await create_report(staff, book, line)
     report, page = GradeReport.extract(pdf), page_text(PdfReader(io.BytesIO(pdf)).pages[0])
     assert report.covers(pdf)

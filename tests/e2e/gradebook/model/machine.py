@@ -30,6 +30,7 @@ from lms_desktop.assessment.grading_scheme import (
     GradingScheme,
     Holiday,
     LatePolicy,
+    ScaleStep,
     TermWeight,
 )
 from lms_desktop.assessment.items import QuizItem
@@ -135,6 +136,7 @@ PAPER_ITEMS = {
 TERM_IDS = {"T1": 901, "T2": 902, "T3": 903}
 CHOSEN_TERMS: dict[str | None, int | None] = {None: None, oracle.NO_TERM: NO_TERM}
 CHOSEN_TERMS.update(TERM_IDS.items())
+FINAL_OVERRIDES = {"95": 9500, "74.99": 7499, "0": 0, "B": oracle.SCALE["B"], "": None}
 CALENDARS: list[oracle.Terms] = [
     {"T1": (-9, 0), "T2": (1, 2), "T3": (4, 400)},
     {"T1": (-9, 1), "T2": (3, 4), "T3": (5, 400)},
@@ -1026,6 +1028,9 @@ class SchoolYear(RuleBasedStateMachine):
             model.term_overrides[name, student] = override
         shows_year = override is None or model.term_weights is not None
         year = model.year_so_far(student, name) if shows_year else None
+        final = model.released_overrides.get(student)
+        if final is not None and model.terms[name] == max(model.terms.values()):
+            year = final
         snapshot = (model.calculated_term_total(student, name), year)
         self._issued.setdefault((course.id, term.id), {})[student] = snapshot
 
@@ -1042,6 +1047,22 @@ class SchoolYear(RuleBasedStateMachine):
     @blocking
     async def override_term(self, student: str, term: str, percent: int | None) -> None:
         await self._issue(student, term, None if percent is None else 100 * percent)
+
+    @rule(student=STUDENTS, text=st.sampled_from(list(FINAL_OVERRIDES)), release=st.booleans())
+    @blocking
+    async def override_total(self, student: str, text: str, release: bool = False) -> None:
+        course = self._course_of(student)
+        model = course.model
+        book = await load_gradebook(self.staff, course=course.id, student=self.ids[student])
+        edit = editing.parse_edit(book, book.lines[0], len(book.items), text)
+        if edit.is_change:
+            assert await editing.save_edits(self.staff, course=course.id, edits=[edit]) == []
+        model.draft_overrides[student] = FINAL_OVERRIDES[text]
+        if release:
+            await editing.release_manual_grades(
+                self.staff, course=course.id, item=edit.item.id, students={self.ids[student]}
+            )
+            model.released_overrides[student] = FINAL_OVERRIDES[text]
 
     # A student who has never signed in
 
@@ -1399,6 +1420,7 @@ def _grading_scheme(model: oracle.Course, ids: dict[str, int]) -> GradingScheme:
             holidays=tuple(Holiday(day, day) for day in holidays),
         ),
         scheme.missing_as_zero,
+        scale=tuple(ScaleStep(letter, lowest) for letter, lowest in oracle.SCALE.items()),
         weighted_by_term=model.term_weights is not None,
         term_weights=tuple(
             TermWeight(TERM_IDS[name], 100 * weight) for name, weight in (model.term_weights or {}).items()

@@ -331,6 +331,14 @@ class Item:
         return self._clamp((points + REVIEWED_POINTS * answers.count(REVIEWED)) * self.factor)
 
 
+SCALE = {"A": 9000, "B": 7500, "C": 5500, "F": 0}
+"""Every course's letter grades, best first, with the lowest total that earns each."""
+
+
+def letter_for(total: int | None) -> str:
+    return "" if total is None else next(letter for letter, lowest in SCALE.items() if total >= lowest)
+
+
 class View(NamedTuple):
     """What a student sees: (points that count, maximum) by title, the total, and any term totals."""
 
@@ -362,6 +370,9 @@ class Course:
     """Set if the year is a weighted mean of the terms."""
     term_overrides: dict[tuple[str, str], int] = field(default_factory=dict)
     """Percentages that were typed over a total and issued, by (term, student)."""
+    draft_overrides: dict[str, int | None] = field(default_factory=dict)
+    """The latest final override that was typed for each student. None clears it."""
+    released_overrides: dict[str, int | None] = field(default_factory=dict)
 
     def term_on(self, day: int) -> str | None:
         return next((name for name, (first, last) in self.terms.items() if first <= day <= last), None)
@@ -480,7 +491,10 @@ class Course:
         for title, item in self.items.items():
             points = self._in_year(item, student, drafts=drafts)
             grades[title] = None if points is None else (points, item.points)
-        return View(grades, self.total(student, drafts=drafts), self.term_totals(student, drafts=drafts))
+        total = (self.draft_overrides if drafts else self.released_overrides).get(student)
+        if total is None:
+            total = self.total(student, drafts=drafts)
+        return View(grades, total, self.term_totals(student, drafts=drafts))
 
     def _in_year(self, item: Item, student: str, *, drafts: bool) -> int | None:
         """Missing work that a weighted year leaves out gets no zero, like that in no category."""

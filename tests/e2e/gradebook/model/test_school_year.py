@@ -79,6 +79,16 @@ def test_imported_scores_replace_only_imported_scores(state: SchoolYear) -> None
     state.check(everything=True)
 
 
+def test_a_released_final_override_replaces_the_total_everywhere(state: SchoolYear) -> None:
+    state.start(Scheme(), percent=70, terms=CALENDARS[0])
+    state.override_total("mia", "95")
+    state.check(everything=True)
+    for text in ("95", "B", "0", ""):
+        state.override_total("mia", text, release=True)
+        state.override_term("mia", "T3", 55)
+        state.check(everything=True)
+
+
 def test_held_grades_count_only_once_accepted_and_released(state: SchoolYear) -> None:
     state.start(Scheme(), percent=90)
     state.grade_with_old_key("mia", "essay", 100, accepted=False)
