@@ -77,8 +77,9 @@ INTEGRATION_PACKAGES = {
     "chromium": "/usr/bin/chromium",
     "libatomic1": LIBATOMIC,
     "caddy": "/usr/bin/caddy",
+    "strace": "/usr/bin/strace",
 }
-"""The browser, a library for Playwright's driver, and the HTTPS proxy that the web page is tested with."""
+"""The browser, a library for Playwright's driver, the web page's HTTPS proxy, and a tracer of reads."""
 FULL_TIER_PACKAGES = {
     **INTEGRATION_PACKAGES,
     # Real windows on a virtual display
