@@ -100,6 +100,7 @@ class Lab:
         is_cut_off: The observing node no longer follows the school, so its view may be out of date.
         needs_repair: Turning computers on would not help, because the voters disagree or were rolled back.
         shortfall: Set once the observing node has been without a leader for longer than an election takes.
+        was_rolled_back: Most voters have lost records that another machine still has.
         is_joining: The observing node has no records yet, and is trying to get them.
         alarms: The observing node's own alarms.
         backups: None if they were not loaded, and so are not judged.
@@ -110,6 +111,7 @@ class Lab:
     is_cut_off: bool = False
     needs_repair: bool = False
     shortfall: QuorumShortfall | None = None
+    was_rolled_back: bool = False
     is_joining: bool = False
     alarms: tuple[ActiveAlarm, ...] = ()
     backups: LabBackups | None = None
@@ -195,6 +197,7 @@ def observe_lab(
         is_cut_off=status.is_cut_off or is_left_behind or Alarm.DISK_FULL in alarms,
         needs_repair=status.majority_rollback is not None or is_split,
         shortfall=status.quorum_shortfall,
+        was_rolled_back=status.majority_rollback is not None,
         is_joining=not machines and status.role in ("joining", "learner"),
         alarms=status.visible_alarms,
         backups=backups,
@@ -372,7 +375,7 @@ def _assess_outages(lab: Lab) -> list[Finding]:
 
 
 def _assess_divergence(lab: Lab) -> list[Finding]:
-    if any(active.alarm is Alarm.MAJORITY_ROLLBACK for active in lab.alarms):
+    if lab.was_rolled_back:
         return []  # The computer that differs is the one with the right records.
     return _error_about(
         [row for row in lab.computers if row.has_diverged],

@@ -11,6 +11,7 @@ from lms_desktop.protocol.local import (
     ActiveAlarm,
     BackupState,
     MachineInfo,
+    MajorityRollback,
     NodeStatus,
     QuorumShortfall,
     SchoolBackup,
@@ -148,6 +149,12 @@ def test_an_error_names_the_computer_that_needs_attention(
     health = assess_lab(observe_lab([*(machine(name, "voter") for name in "ABC"), other], STATUS))
     assert errors(health) == areas
     assert all("PC-07" in row.what for row in health.findings if row.state is Health.FAULT)
+
+
+def test_the_survivor_of_a_rollback_is_not_told_to_repair_itself() -> None:
+    machines = [machine("A", "leader"), machine("B", "voter"), replace(machine("C", "voter"), diverged_at=4)]
+    status = replace(STATUS, majority_rollback=MajorityRollback("C", 9, False))
+    assert errors(assess_lab(observe_lab(machines, status))) == ["quorum"]
 
 
 def test_the_sentence_mentions_a_dead_gpu_host() -> None:
