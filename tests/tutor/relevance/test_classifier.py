@@ -202,8 +202,9 @@ def test_batching_does_not_change_verdicts(classifier: RelevanceClassifier, enco
 
 
 def test_long_question_is_truncated(classifier: RelevanceClassifier) -> None:
-    long = classify(classifier, "what is a pivot in quicksort? " * 400)
-    assert long.decision.verdict is not AnswerStatus.DECLINED
+    question = "what is a pivot in quicksort? " * 400
+    long = classify(classifier, question + "and who won the football match?")
+    assert long.decision == classify(classifier, question[:MAX_QUESTION_CHARS]).decision
     assert len(long.query) <= MAX_QUESTION_CHARS
 
 
