@@ -175,9 +175,7 @@ class OutboxDispatcher:
                 "seq_gap", translatable("An earlier change is missing"), hint=translatable("Try again.")
             )
         item.arrival = attest(envelope)
-        saved = self._outbox.save(item, self._signature_check(envelope))
-        saved.add_done_callback(partial(self._on_saved, item))
-        return saved
+        return self._outbox.save(item, self._signature_check(envelope), on_saved=self._on_saved)
 
     def _refuse_if_halted(self) -> None:
         """After a majority rollback, the machine that appears to have diverged may be the correct one."""
@@ -204,9 +202,7 @@ class OutboxDispatcher:
         item = Item(
             envelope, None, existing.label, existing.queued_ms, recalled=existing.recalled | existing.copies
         )
-        saved = self._outbox.save(item, self._signature_check(envelope), existing)
-        saved.add_done_callback(partial(self._on_saved, item))
-        return saved
+        return self._outbox.save(item, self._signature_check(envelope), existing, self._on_saved)
 
     def _signature_check(self, envelope: Envelope) -> Callable[[], bool]:
         cluster_id = self._ledger.cluster_id
@@ -273,10 +269,12 @@ class OutboxDispatcher:
         if item.manifest is not None:
             self._replicator.cancel(item)
 
-    def _on_saved(self, item: Item, future: asyncio.Future[Item]) -> None:
-        """Queue an item that is now on disk. Of concurrent duplicates, only the first is queued."""
-        if future.cancelled() or future.exception() is not None or future.result() is not item:
-            return
+    def _on_saved(self, item: Item) -> None:
+        """Queue an item that is now on disk.
+
+        This must happen before a tentative read can see the item. Otherwise two items that were saved
+        together could each count as seen before the other, and wait for each other for ever.
+        """
         replaced = self._queue_of(item).items.get(item.envelope.seq)
         if replaced is not None:  # the new item is a void
             self._replicator.cancel(replaced)

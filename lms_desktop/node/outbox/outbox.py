@@ -127,13 +127,19 @@ class Outbox:
         return self._path.parent
 
     def save(
-        self, item: Item, verify_signature: Callable[[], bool], replaces: Item | None = None
+        self,
+        item: Item,
+        verify_signature: Callable[[], bool],
+        replaces: Item | None = None,
+        on_saved: Callable[[Item], None] = lambda _item: None,
     ) -> asyncio.Future[Item]:
         """Add an item. Saving it again before it is written returns the same future.
 
         Args:
             verify_signature: Runs in the writer thread.
             replaces: The pending item that `item`, a void, replaces.
+            on_saved: Called as the item enters `items`, before any other task can find it there. It is not
+                called for a repeated save.
 
         Returns:
             A future that resolves once the item is on disk. It fails with `DiskFullError`, or with an
@@ -156,7 +162,7 @@ class Outbox:
         # Counted before the write, or saves in the same batch could exceed the limits together.
         self._bytes += len(item.envelope.raw)
         future: asyncio.Future[Item] = asyncio.get_running_loop().create_future()
-        self._pending[key] = new = _PendingSave(item, replaces, verify_signature, future)
+        self._pending[key] = new = _PendingSave(item, replaces, verify_signature, on_saved, future)
         self._unwritten.append(new)
         self._start_flush()
         return future
@@ -397,6 +403,7 @@ class Outbox:
                 self._bytes -= len(old.envelope.raw)
             self.items[key] = new.item
             self._changed.pop(key, None)  # a stale update of the replaced item
+            new.on_saved(new.item)
         else:
             self._bytes -= len(new.item.envelope.raw)
             # A void that came too late has already overwritten the original's row.
@@ -484,6 +491,7 @@ class _PendingSave:
     item: Item
     replaces: Item | None
     verify_signature: Callable[[], bool]
+    on_saved: Callable[[Item], None]
     future: asyncio.Future[Item]
 
 
