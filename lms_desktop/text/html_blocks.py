@@ -61,6 +61,7 @@ class Span(NamedTuple):
         marks: See `TextStyle`.
         width: Of an image, in pixels, or 0.
         spoken: The wording of a formula for screen readers.
+        is_placeholder: The text stands for a picture or formula that could not be read.
     """
 
     kind: Literal["text", "break", "tex", "mathml", "image"]
@@ -70,6 +71,7 @@ class Span(NamedTuple):
     src: str = ""
     width: int = 0
     spoken: str = ""
+    is_placeholder: bool = False
 
 
 class Block(NamedTuple):
@@ -134,7 +136,7 @@ class HtmlReader:
                 return [formula._replace(href=style.href)] if formula.text else []
         except UnsupportedFormulaError:
             self.notes.append(_("Formulas that could not be read are marked [Formula]. Type them again."))
-            return [Span("text", f"[{_('Formula')}]")]
+            return [Span("text", f"[{_('Formula')}]", is_placeholder=True)]
         replacement = self._embedded(element, css, style)
         return self._container(element, css, style) if replacement is None else replacement
 
@@ -233,11 +235,12 @@ class HtmlReader:
         name = url.partition(",")[0][:40] if url.startswith("data:") else _describe_url(url)
         if re.match("(?i)https?://", url):
             self.notes.append(_("The image {name} is on the web, so it became a link.").format(name=name))
-            return Span("text", description or _("Image"), href=style.href or _encode_url(url))
+            href = style.href or _encode_url(url)
+            return Span("text", description or _("Image"), href=href, is_placeholder=True)
         self.notes.append(
             _("The image {name} is missing or unreadable. Add it in the editor.").format(name=name)
         )
-        return Span("text", f"[{description or _('Image')}]", href=style.href)
+        return Span("text", f"[{description or _('Image')}]", href=style.href, is_placeholder=True)
 
     def _media(self, element: Any) -> list[Span]:
         url = element.xpath("string(@src | @data | .//source/@src | .//embed/@src)").strip()

@@ -204,7 +204,7 @@ class _WordReader:
             return Span("mathml", equation_mathml(element))
         except UnsupportedFormulaError:
             self.notes.append(_("Formulas that could not be read are marked [Formula]. Type them again."))
-            return Span("text", f"[{_('Formula')}]")
+            return Span("text", f"[{_('Formula')}]", is_placeholder=True)
 
     def _drawing(self, element: Element) -> Iterator[Span]:
         if attribute(element.find("{*}rect"), "hr") or element.find("{*}control") is not None:
@@ -226,4 +226,4 @@ class _WordReader:
             self.notes.append(
                 _("Drawings and objects that could not be read are marked [Image]. Paste them as pictures.")
             )
-            yield Span("text", f"[{_('Image')}]")
+            yield Span("text", f"[{_('Image')}]", is_placeholder=True)

@@ -18,6 +18,14 @@ B. Neon
 
 3. Explain why leaves are green.
 """
+WRITTEN_PAPER = """1. A bean seed is planted.
+(a) Name two things that it needs. (2 marks)
+(b) Draw the seedling. (3 marks)
+2. Ice melts.
+(a) Name the process. (1 mark)
+(b) Describe the particles. (4 marks)
+"""
+LOST_OBJECT = '<w:r><w:object><a:imagedata r:id="equation"/></w:object></w:r>'
 PICTURE = '<w:r><w:drawing><a:blip r:embed="picture"/></w:drawing></w:r>'
 HALF = (
     "<m:oMath><m:f><m:num><m:r><m:t>1</m:t></m:r></m:num>"

@@ -9,7 +9,15 @@ from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_question
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from tests.support.files.pdf_text import text_of
-from tests.support.files.typed_tests import SCIENCE_TEST, word_test
+from tests.support.files.typed_tests import (
+    LOST_OBJECT,
+    SCIENCE_TEST,
+    WRITTEN_PAPER,
+    list_item,
+    word_file,
+    word_run,
+    word_test,
+)
 from tests.views.course_page import open_tab
 from tests.views.coursework.pages import open_coursework, open_new, switch_to
 from tests.views.runner import visible_text
@@ -108,3 +116,45 @@ def test_clicking_a_question_shows_it_and_only_its_box_leaves_it_out(open_app) -
     box = QPoint(cell.left() + 20, cell.center().y())
     QTest.mouseClick(table.viewport(), Qt.MouseButton.LeftButton, pos=box)
     omar.wait_for_text("To add: 2 questions.")
+
+
+def test_a_written_paper_with_lettered_parts_becomes_a_published_quiz(open_app, tmp_path: Path) -> None:
+    lines = [list_item(0, word_run(line), list_id=0) for line in WRITTEN_PAPER.splitlines()]
+    path = tmp_path / "Paper.docx"
+    path.write_bytes(word_file(*lines, list_item(0, word_run("3. Label this."), LOST_OBJECT, list_id=0)))
+    omar = open_app("A").sign_in("omar")
+    open_new(omar, create_class(omar, list_students(omar)[0]), "quiz")
+    omar.type("coursework.title", "Paper")
+    switch_to(omar, Tab.QUESTIONS)
+    omar.press("coursework.paste")
+    omar.press("paste_questions.open")
+    omar.choose_file(path)
+    omar.wait_for_text("To add: 3 questions. Without a key: 0.")
+    lettered = omar.find("paste_questions.lettered")
+    assert lettered.currentText() == "Parts of a question"
+    table = omar.find("paste_questions.parts")
+    table.selectRow(0)
+    QTest.keyClick(table, Qt.Key.Key_Space)
+    QTest.keyClick(lettered, Qt.Key.Key_Up)
+    omar.wait_for_text("To add: 2 questions. Without a key: 1.")
+    QTest.keyClick(table, Qt.Key.Key_Space)
+    omar.wait_for_text("To add: 3 questions. Without a key: 2.")
+    QTest.keyClick(table, Qt.Key.Key_B)
+    QTest.keyClick(lettered, Qt.Key.Key_Down)
+    omar.wait_for_text("Without a key: 0.")
+
+    omar.press("paste_questions.ok")
+    omar.wait_for_text("A picture or formula could not be read. Double-click")
+    assert table.selected_row().title.startswith("3.")
+    QTest.keyClick(table, Qt.Key.Key_Space)
+    omar.press("paste_questions.ok")
+    omar.wait_until_closed("paste_questions")
+    omar.press("coursework.ok")
+    omar.wait_for_text("Published")
+
+    session = omar.window.session
+    quiz = omar.run(load_quiz(session, omar.page.assignment_id))
+    items = omar.run(load_staff_questions(session, quiz)).answer_key.items
+    by_kind = {item.body.kind(): item for item in items}
+    assert sorted(by_kind) == ["essay", "single_choice"]
+    assert "(b) Describe the particles." in by_kind["essay"].text

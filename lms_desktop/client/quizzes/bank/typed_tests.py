@@ -21,7 +21,7 @@ from lms_desktop.import_export.questions.conversion import content_key
 from lms_desktop.import_export.questions.gift import is_gift
 from lms_desktop.import_export.questions.reader import MAX_IMPORT_BYTES, is_typed_file, read_typed_file
 from lms_desktop.import_export.questions.typed.items import PartSettings, TypedPart, read_typed_test
-from lms_desktop.import_export.questions.typed.sources import TypedSource
+from lms_desktop.import_export.questions.typed.sources import UNREADABLE, TypedSource
 
 _STEP: Final = 50  # questions between progress reports and chances to cancel
 
@@ -51,7 +51,7 @@ async def store_pictures(bank: ItemBank, source: TypedSource) -> None:
             url = await store_image(bank.session, bank.course, data)
         except InvalidInputError as error:
             source.notes.append(f"{error.message} {error.hint}")
-            url = "unreadable"
+            url = UNREADABLE
         source.text = source.text.replace(name, url)
 
 

@@ -2,7 +2,8 @@
 
 1. `sources` turns rich text and Word files into editable text, in the notation of `lines`.
 2. `labels` recognises what each line starts with: a number, an option's letter or "Answer:".
-3. `structure` groups the lines into questions, answer lists and unused text. No line is dropped.
-4. `keys` finds the keys that the text states. A key that is unclear or contradicted is left to the teacher.
-5. `items` builds the questions. Start with `items.read_typed_test`.
+3. `numbering` decides, for the whole test, which numbers start questions.
+4. `structure` groups the lines into questions, answer lists and unused text. No line is dropped.
+5. `keys` finds the keys that the text states. A key that is unclear or contradicted is left to the teacher.
+6. `items` builds the questions. Start with `items.read_typed_test`.
 """

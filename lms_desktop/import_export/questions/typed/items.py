@@ -2,8 +2,9 @@
 
 import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from hashlib import sha256
+from itertools import pairwise
 from typing import Final, Literal
 
 from msgspec import Struct
@@ -38,7 +39,9 @@ from lms_desktop.import_export.questions.typed.structure import (
     QuestionSegment,
     Segment,
     find_segments,
+    look_like_parts,
 )
+from lms_desktop.text.html_blocks import leaves
 
 MAX_TYPED_CHARS: Final = 2_000_000
 _MAX_SHORT_ANSWER_WORDS: Final = 3
@@ -47,6 +50,7 @@ _FILLED_LETTER: Final = re.compile(
     rf"|^({LETTER})\s++\d++[.)]\s|[.:?]\s++({LETTER})$"
 )
 _LAST_ASIDE: Final = re.compile(r"[.?]\s++[(\[][^\d()\[\]]{1,20}[)\]]$")
+_GAP_NUMBER: Final = re.compile(r"(?<=[(\[_…])\d{1,3}\b|\b\d{1,3}(?=[.)]? ?[_…])")
 _STORED_IMAGE: Final = re.compile(r"image:\w+|[0-9a-f]{16}\.\w+")
 
 PartKind = Literal["single_choice", "multiple_choice", "short_answer", "essay", "unused", "answer_list"]
@@ -91,6 +95,7 @@ class TypedPart(Struct, frozen=True):
         text: What students see, in Markdown, like `options`.
         settings: As they were read.
         origin: Where the key came from, or why the stated key was not used. Localised, like `notes`.
+        has_placeholder: A picture or formula is missing, so it cannot be added.
     """
 
     id: str
@@ -104,6 +109,12 @@ class TypedPart(Struct, frozen=True):
     model_answer: str = ""
     feedback: str = ""
     notes: tuple[str, ...] = ()
+    has_placeholder: bool = False
+
+    @property
+    def may_have_parts(self) -> bool:
+        """Whether the lettered lines could be parts of the question, because none is stated to be correct."""
+        return bool(self.options) and not self.settings.key
 
     def question_text(self, settings: PartSettings) -> str:
         """Return what students read. Unless they choose among the options, those are the question's parts."""
@@ -115,8 +126,11 @@ class TypedPart(Struct, frozen=True):
 
     def convert(self, settings: PartSettings) -> ConvertedItem:
         """Return the question without its images' content, or the reason why it is not valid. Blocking."""
+        label = source_label(self.title, self.line)
+        if self.has_placeholder:
+            return ConvertedItem(label, None, (_("A picture or formula could not be read."),))
         item = QuizItem(self.question_text(settings), self._body(settings), feedback=self.feedback)
-        return convert_item(source_label(self.title, self.line), lambda _texts: item)
+        return convert_item(label, lambda _texts: item)
 
     def _body(self, settings: PartSettings) -> AnyBody:
         correct = [index in settings.key for index in range(len(self.options))]
@@ -145,11 +159,37 @@ def read_typed_test(text: str) -> Iterator[TypedPart]:
     check_length(text)
     segments = find_segments(label_lines(read_lines(text)))
     keys = KeyFinder(segments)
+    has_parts = _is_written_paper(segments, keys)
+    gaps = _find_gaps(segments)
     copies: Counter[str] = Counter()
     for segment in segments:
-        part = _question(segment, keys) if isinstance(segment, QuestionSegment) else _text_part(segment)
+        if isinstance(segment, QuestionSegment):
+            part = _question(segment, keys, is_gap=segment in gaps)
+        else:
+            part = _text_part(segment, is_included=segment in gaps.values())
+        if has_parts and part.may_have_parts:
+            part = replace(part, settings=PartSettings("essay"))
         copies[part.id] += 1
         yield replace(part, id=f"{part.id}/{copies[part.id]}/{part.origin}")
+
+
+def _is_written_paper(segments: Sequence[Segment], keys: KeyFinder) -> bool:
+    """Suggest whether lettered lines without a key are parts of their question. The teacher decides."""
+    lettered = [segment for segment in segments if isinstance(segment, QuestionSegment) and segment.options]
+    votes = [look_like_parts(question.options) for question in lettered if not keys.key(question).options]
+    return sum(votes) * 2 > len(votes)
+
+
+def _find_gaps(segments: Sequence[Segment]) -> dict[Segment, Segment]:
+    """Map each question without text to the passage above it, if that has a gap with its number."""
+    gaps: dict[Segment, Segment] = {}
+    for above, segment in pairwise(segments):
+        passage = gaps.get(above, above)
+        if isinstance(segment, QuestionSegment) and type(passage) is Segment:
+            numbers = {number for row in passage.rows for number in _GAP_NUMBER.findall(row.line.text)}
+            if str(segment.number) in numbers and not any(line.text for line in segment.stem):
+                gaps[segment] = passage
+    return gaps
 
 
 def convert_typed_test(source: TypedSource) -> Iterator[ConvertedItem]:
@@ -162,27 +202,30 @@ def convert_typed_test(source: TypedSource) -> Iterator[ConvertedItem]:
         yield ConvertedItem(_("The whole file"), None, (note,))
     for part in parts:
         label = source_label(part.title, part.line)
-        if part.settings.kind == "unused":
+        if part.settings.kind == "unused" and not part.settings.is_included:
             yield ConvertedItem(label, None, (_("This text is not part of a question."),))
         elif part.settings.needs_key:
             yield ConvertedItem(label, None, (part.origin or _("No answer is marked as correct"),))
-        elif part.settings.is_question:
+        elif part.settings.is_included:
             result = part.convert(part.settings)
             item = result.item and replace(result.item, images=used_images(images, [part.source]))
             yield ConvertedItem(label, item, tuple(dict.fromkeys(result.notes + part.notes)))
 
 
-def _text_part(segment: Segment) -> TypedPart:
+def _text_part(segment: Segment, *, is_included: bool = False) -> TypedPart:
     lines = [row.line for row in segment.rows]
     source = to_html([line.with_colours_as_bold() for line in lines])
     title = " ".join(" ".join(line.text for line in lines[:2]).replace(OBJECT, "…").split())[:120]
     kind: PartKind = "answer_list" if isinstance(segment, AnswerListSegment) else "unused"
     text = to_markdown(lines) if type(segment) is Segment else ""
     digest = sha256(source.encode(errors="replace")).hexdigest()[:16]
-    return TypedPart(digest, lines[0].number, title, source, text, PartSettings(kind, is_included=False))
+    settings = PartSettings(kind, is_included=is_included)
+    spans = (span for line in lines for span in (leaves([line.block]) if line.block else line.styles))
+    is_missing = any(span.kind == "image" and not _STORED_IMAGE.fullmatch(span.src) for span in spans)
+    return TypedPart(digest, lines[0].number, title, source, text, settings, has_placeholder=is_missing)
 
 
-def _question(question: QuestionSegment, keys: KeyFinder) -> TypedPart:
+def _question(question: QuestionSegment, keys: KeyFinder, *, is_gap: bool) -> TypedPart:
     key = keys.key(question)
     is_all_bold = all(
         "b" in span.marks for line in question.stem for span in line.spans() if span.text.strip()
@@ -190,11 +233,12 @@ def _question(question: QuestionSegment, keys: KeyFinder) -> TypedPart:
     # Bold type may mark the answer, among options that were not recognised.
     keeps_bold = question.options and not is_all_bold and not has_stray_options(question)
     number = "" if question.number is None else f"{question.number}. "
+    gap = _("Gap {number}").format(number=question.number) if is_gap else ""
     words = " ".join(line.text for line in question.stem).replace(OBJECT, "…").split()
     part = replace(
         _text_part(question),
-        title=number + " ".join(words)[:120],
-        text=to_markdown(question.stem, COLOURS if keeps_bold else COLOURS | {"b"}),
+        title=number + (gap or " ".join(words)[:120]),
+        text=gap or to_markdown(question.stem, COLOURS if keeps_bold else COLOURS | {"b"}),
         settings=_settings(question, key),
         options=keys.option_texts(question),
         origin=key.origin,
@@ -262,9 +306,3 @@ def _warnings(question: QuestionSegment) -> Iterator[str]:
     )
     if _may_state_key(question) or has_unclear_start or has_unclear_end:
         yield _("Students will see all of this text. Check that it does not include the answer.")
-    pictures = {style.src for row in question.rows for style in row.line.styles if style.kind == "image"}
-    for url in sorted(pictures):
-        if not _STORED_IMAGE.fullmatch(url):
-            yield _("The image {name} is missing or unreadable. Add it in the editor.").format(name=url[:80])
-    if any(f"[{name}]" in row.line.text for row in question.rows for name in (_("Image"), _("Formula"))):
-        yield _("A picture or formula could not be read. Add it in the editor.")

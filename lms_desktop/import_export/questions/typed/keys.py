@@ -7,6 +7,7 @@ statement about it has exactly one reading, and all of them agree.
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from difflib import get_close_matches
 from typing import Final, NamedTuple
 
@@ -36,6 +37,13 @@ _STYLES: Final = {
     "color": N_("Text colour"),
     _SYMBOL: N_("Mark beside the option"),
 }
+_FORMULA_MARK: Final = re.compile(
+    r'(?: mathvariant="bold(?:-italic)?"| math(?:color|background)="[^"]*")(?=[^<>]*>([^<>]*))'
+    r"|\\(?:mathbf|boldsymbol|bm|boxed|underline|(?:text)?color\{[\w#]+\}|textbf)(?=\s*\{([^{}]*))"
+)
+"""Emphasis in MathML or TeX. One of the groups is the symbol that it applies to."""
+_UNEMPHASISED: Final = {' mathvariant="bold"': ' mathvariant="normal"', r"\textbf": r"\text"}
+_FORMULA_KINDS: Final = ("mathml", "tex")
 _CORRECT: Final = r"(?:correct(?: answer| option)?|right answer|answer|ans)"
 _TICK: Final = (
     rf"[{TICKS}]\ufe0f?(?: ?{_CORRECT}$)?|(?<!\S)[(\[]{_CORRECT}[)\]]"
@@ -113,6 +121,8 @@ class KeyFinder:
                 yield removal.format(text=affix.strip())
             elif not any(map(str.isalpha, affix)):
                 yield lone_mark.format(text=affix.strip())
+        if _formula_marks(question.options).keys() - self.key(question).options:
+            yield _("Emphasis was removed from a formula, because it could give away the answer.")
         if not question.answers and (letter := _letter_after_options(question)):
             yield lone_mark.format(text=letter)
         options = () if _are_ticks_content(question) else question.options
@@ -155,6 +165,8 @@ class KeyFinder:
         if not _are_ticks_content(question):
             has_symbol = _SYMBOL in self._styles and not _are_symbols_content(question.options)
             options = [[_unmarked(line, has_symbol=has_symbol) for line in lines] for lines in options]
+        for index, symbols in _formula_marks(question.options).items():
+            options[index] = [_without_emphasis(line, symbols) for line in options[index]]
         removed = set(COLOURS)
         for style in ("b", "u", "s", "i"):
             shares = [_share(lines, style) for lines in options]
@@ -174,6 +186,41 @@ def _unmarked(line: TypedLine, *, has_symbol: bool) -> TypedLine:
     if has_symbol and (match := _LAST_SYMBOL.search(line.text)):
         line = line.cut(0, match.start())
     return line
+
+
+def _formula_marks(options: Sequence[TypedOption]) -> dict[int, set[str]]:
+    """Map the index of each option whose formulas may be marked as the key to their emphasised symbols.
+
+    Emphasis is content if every option has some, as vectors do. A mark then shows only in the symbols that
+    one option emphasises and the others write plainly.
+    """
+    formulas = [
+        " ".join(span.text for line in option.lines for span in line.styles if span.kind in _FORMULA_KINDS)
+        for option in options
+    ]
+    emphasised = [set(map("".join, _FORMULA_MARK.findall(text))) for text in formulas]
+    if not all(emphasised):
+        return {index: symbols for index, symbols in enumerate(emphasised) if symbols}
+    uses = Counter(symbol for symbols in emphasised for symbol in symbols)
+    marks = {}
+    for index, symbols in enumerate(emphasised):
+        others = " ".join(formulas[:index] + formulas[index + 1 :])
+        if lone := {symbol for symbol in symbols if uses[symbol] == 1 and f">{symbol}<" in others}:
+            marks[index] = lone
+    return marks if len(marks) == 1 else {}
+
+
+def _without_emphasis(line: TypedLine, symbols: set[str]) -> TypedLine:
+    def plain(match: re.Match[str]) -> str:
+        if "".join(match.groups("")) not in symbols:
+            return match[0]
+        return _UNEMPHASISED.get(match[0], "")
+
+    styles = (
+        span._replace(text=_FORMULA_MARK.sub(plain, span.text)) if span.kind in _FORMULA_KINDS else span
+        for span in line.styles
+    )
+    return replace(line, styles=tuple(styles))
 
 
 def _lone_affixes(question: QuestionSegment) -> dict[str, tuple[int, TypedLine]]:

@@ -11,12 +11,16 @@ from typing import Final, NamedTuple
 
 from lms_desktop.import_export.questions.typed.lines import TypedLine
 
-_ALPHABETS: Final = ("abcdefghijklmnopqrstuvwxyz", "абвгдежз", "أبجده", "कखगघङ", "কখগঘঙ")
+_ALPHABETS: Final = ("abcdefghijklmnopqrstuvwxyz", "абвгдежз", "أبجده", "أبتث", "कखगघङ", "কখগঘঙ")
 LETTER: Final = f"[{''.join(_ALPHABETS)}]"
+WORD: Final = "word"  # the style of "Question 1"
+BARE: Final = "bare"  # the style of a number without punctuation
 TICKS: Final = "✅✓✔☑☒"
 BULLET: Final = rf"(?:[-*+o](?=\s)|[•·◦▪●○☐□❌✗{TICKS}]\ufe0f?|\[[ xX]\])"
 _DECORATION: Final = r"[^\w\ufffc]{0,40}+"
-_QUESTION_WORD: Final = r"(?:q|que|ques|qn|question|mcq|pregunta|questão|pergunta|câu|вопрос|प्रश्न|السؤال)"
+_QUESTION_WORD: Final = (
+    r"(?:q|que|ques|qn|question|mcq|item(?= ?\d+\W*$)|pregunta|questão|pergunta|câu|вопрос|प्रश्न|السؤال)"
+)
 _ANSWER_WORD: Final = (
     r"(?:(?:the |show )?(?:correct |right )?(?:answers?|ans)(?: key|\(s\))?(?: is)?"
     r"|correct(?: option| choice)?|(?:bonne )?réponse(?: correcte)?|respuesta(?: correcta)?"
@@ -28,9 +32,12 @@ _OPTION: Final = re.compile(
     re.IGNORECASE,
 )
 _INNER_OPTION: Final = re.compile(
-    rf"(?<=[\s?:])(?:(?<=\s\s|.\t)[{TICKS}] ?|\*)?[(\[]?(?P<name>{LETTER})(?P<suffix>\.?\)\.?|\]|\.)\s*",
+    rf"(?<=[\s?:])(?:(?<=\s\s|.\t)[{TICKS}] ?|\*)?[(\[]?(?P<name>{LETTER})"
+    r"(?P<suffix>\.?\)\.?|\]|\.| [-–] )\s*",
     re.IGNORECASE,
 )
+_INNER_NUMBER: Final = re.compile(r"(?<=\s)\(?(?P<name>\d)(?P<suffix>\))\s*")
+_BARE_NUMBER: Final = re.compile(r"\s*+(\d{1,3}+) *+(?=[^\W\d]\S*+ ++\S++ ++\S)")  # before three words
 _ANSWER_SPACE: Final = r"(?:_{2,}+|\(\s*+\))\s*+"  # where a student writes the letter
 _NUMBER: Final = re.compile(
     rf"(?:{_DECORATION}(?P<word>{_QUESTION_WORD})[ .:#-]{{0,4}}(?:no\.? ?)?|\s*+(?:{_ANSWER_SPACE})?\(?)"
@@ -79,7 +86,7 @@ class LabelledLine(NamedTuple):
     Attributes:
         end: The length of the label, with the space after it.
         name: The label's letter or number.
-        style: What the labels of one list have in common: their punctuation, or "word" for "Question 1".
+        style: What the labels of one list have in common: their punctuation, `WORD` or `BARE`.
     """
 
     line: TypedLine
@@ -104,7 +111,8 @@ def _ordinal(name: str) -> int:
 
 def label_line(line: TypedLine) -> LabelledLine:
     if match := _NUMBER.match(line.text):
-        style = "word" if match["word"] else match["suffix"].strip()
+        bracket = "(" if line.text.endswith("(", 0, match.start("name")) else ""
+        style = WORD if match["word"] else bracket + match["suffix"].strip()
         return LabelledLine(line, LineKind.NUMBER, match.end(), match["name"], style)
     if match := _OPTION.match(line.text):
         return LabelledLine(line, LineKind.OPTION, match.end(), match["name"], match["suffix"].strip())
@@ -125,17 +133,17 @@ def label_line(line: TypedLine) -> LabelledLine:
 
 def label_lines(lines: Sequence[TypedLine]) -> list[LabelledLine]:
     """Label the lines, after giving each option and each answer a line of its own."""
-    whole = [row for line in lines for row in _split_number(label_line(line))]
+    whole = [row for line in lines for row in _split_number(_label_bare_number(label_line(line)))]
     _label_bare_letters(whole)
-    _label_bare_numbers(whole)
-    _label_next_numbers(whole)
     labelled: list[LabelledLine] = []
     starts: list[int] = []
     for index, row in enumerate(whole):
-        following = whole[index + 1 : index + 2]
-        next_option = following[0].ordinal if following and following[0].kind is LineKind.OPTION else 0
+        following = whole[index + 1] if index + 1 < len(whole) else None
+        next_option = following.ordinal if following and following.kind is LineKind.OPTION else 0
         row, *answer = _split_answer(row)
-        starts = _option_starts(row, next_option, follows_split=bool(starts))
+        starts = _number_starts(row, following) or _option_starts(
+            row, next_option, follows_split=bool(starts)
+        )
         if starts:
             labelled.append(row._replace(line=row.line.cut(0, starts[0])))
             bounds = pairwise((*starts, len(row.line.text)))
@@ -159,33 +167,9 @@ def _label_bare_letters(rows: list[LabelledLine]) -> None:
             rows[start : start + len(options)] = options
 
 
-def _label_bare_numbers(rows: list[LabelledLine]) -> None:
-    """Label lines that start with an unpunctuated number, if they count up with other lines between."""
-    candidates = {
-        index: LabelledLine(row.line, LineKind.NUMBER, match.end(), match[1])
-        for index, row in enumerate(rows)
-        if row.kind is LineKind.TEXT and (match := re.match(r"\s*+(\d{1,3}) +(?=[^\W\d])", row.line.text))
-    }
-    for first, second in pairwise(candidates):
-        if second - first > 2 and candidates[second].ordinal == candidates[first].ordinal + 1:
-            rows[first] = candidates[first]
-            rows[second] = candidates[second]
-
-
-def _label_next_numbers(rows: list[LabelledLine]) -> None:
-    """Label a sentence below the options that starts with the next number, but lacks the punctuation."""
-    last = None
-    for index, row in enumerate(rows):
-        if row.kind is LineKind.NUMBER:
-            last = row
-        elif (
-            last and row.kind is LineKind.TEXT and rows[index - 1].kind in (LineKind.OPTION, LineKind.ANSWER)
-        ):
-            match = re.match(rf"\s*+({last.ordinal + 1}) *(?=([^\W\d]{{2}}))", row.line.text)
-            if match and match[2].istitle() and rows[index - 1].content.text:
-                last = rows[index] = LabelledLine(
-                    row.line, LineKind.NUMBER, match.end(), match[1], last.style
-                )
+def _label_bare_number(row: LabelledLine) -> LabelledLine:
+    match = _BARE_NUMBER.match(row.line.text) if row.kind is LineKind.TEXT else None
+    return LabelledLine(row.line, LineKind.NUMBER, match.end(), match[1], BARE) if match else row
 
 
 def _split_number(row: LabelledLine) -> list[LabelledLine]:
@@ -209,6 +193,25 @@ def _split_answer(row: LabelledLine) -> Iterator[LabelledLine]:
     yield label_line(row.line.cut(match.start(), -1 if is_bracketed else None))
 
 
+def _number_starts(row: LabelledLine, following: LabelledLine | None) -> list[int]:
+    """Return the offsets of further numbers in the row's own style, as in "(1) Iron (2) Neon"."""
+    if row.kind is not LineKind.NUMBER or not row.style.endswith(")"):
+        return []
+    below = following.ordinal if following and following.style == row.style else 0
+    starts: list[int] = []
+    for match in _INNER_NUMBER.finditer(row.line.text, row.end + 1):
+        step = 2 if _follows_gap(match) else 1  # Columns may be numbered downwards.
+        is_next = 0 < int(match["name"]) - row.ordinal - len(starts) <= step
+        is_alike = match[0].startswith("(") == row.style.startswith("(")
+        if is_next and is_alike and (_follows_gap(match) or below != row.ordinal + 1):
+            starts.append(match.start())
+    return starts
+
+
+def _follows_gap(match: re.Match[str]) -> bool:
+    return match.string.endswith(("\t", "  ", "\t "), 0, match.start())
+
+
 def _option_starts(row: LabelledLine, next_option: int, *, follows_split: bool) -> list[int]:
     """Return the offsets of the options that start within a line.
 
@@ -221,13 +224,13 @@ def _option_starts(row: LabelledLine, next_option: int, *, follows_split: bool) 
     first = row.ordinal if row.kind is LineKind.OPTION else 0
     text = row.line.text
     matches = list(_INNER_OPTION.finditer(text, row.end + 1))
-    spaced = [match for match in matches if text.endswith(("\t", "  ", "\t "), 0, match.start())]
+    spaced = list(filter(_follows_gap, matches))
     if first and spaced:  # columns, which may be lettered downwards
         return [match.start() for match in spaced if 0 < _ordinal(match["name"]) - first <= len(spaced) + 2]
     if next_option == first + 1 or (first > 1 and not follows_split):  # as in "D. Yeast and E. coli"
         return []
     chain: list[re.Match[str]] = []
-    for match in matches:
+    for match in (match for match in matches if match["suffix"][0] != " "):  # not as in "a - b"
         is_next = _ordinal(match["name"]) == first + len(chain) + 1
         previous = (chain[-1]["name"], chain[-1]["suffix"]) if chain else (row.name, row.style)
         is_alike = (previous[0].isupper(), previous[1]) == (match["name"].isupper(), match["suffix"])

@@ -15,11 +15,12 @@ from lms_desktop.import_export.questions.conversion import QuestionFileError
 from lms_desktop.import_export.questions.typed.answer_lists import table_entries
 from lms_desktop.import_export.questions.typed.labels import LineKind, label_line
 from lms_desktop.import_export.questions.typed.lines import read_lines, write_spans
-from lms_desktop.text.html_blocks import Block, HtmlReader
+from lms_desktop.text.html_blocks import Block, HtmlReader, Span
 from lms_desktop.text.html_to_markdown import block_html, image_suffix
 from lms_desktop.text.markdown import list_marker
 from lms_desktop.text.word_equations import replace_word_equations
 
+UNREADABLE: Final = "unreadable"  # the URL of a picture or formula that could not be read
 _LABEL_KINDS: Final = (LineKind.NUMBER, LineKind.OPTION)
 
 
@@ -52,13 +53,14 @@ class TypedSource:
                 _("The Word file is damaged or too large"),
                 hint=_("Open it in Word, and copy and paste its questions."),
             ) from error
-        self.text = "\n".join(_write(blocks))
+        self.text = "\n".join(_write(map(_mark_placeholders, blocks)))
         self.notes += notes
 
     def read_html(self, html: str, find_image: Callable[[str], bytes | None]) -> None:
         """Read pasted HTML. `find_image` returns the content at a URL, if it is available."""
         reader = HtmlReader(lambda url: self._add_image(find_image(url) or b""), str, marks_colours=True)
-        self.text = "\n".join(_write(reader.read(replace_word_equations(html))))
+        blocks = reader.read(replace_word_equations(html))
+        self.text = "\n".join(_write(map(_mark_placeholders, blocks)))
         self.notes += dict.fromkeys(reader.notes)
 
     def _add_image(self, data: bytes) -> str | None:
@@ -67,6 +69,15 @@ class TypedSource:
         name = item_image(data, suffix).name
         self.images[name] = data
         return name
+
+
+def _mark_placeholders(block: Block) -> Block:
+    """Turn placeholders into missing pictures, so that they differ from the same words typed as text."""
+    spans = (
+        Span("image", span.text.strip("[]"), src=UNREADABLE) if span.is_placeholder else span
+        for span in block.spans
+    )
+    return block._replace(spans=tuple(spans), children=tuple(map(_mark_placeholders, block.children)))
 
 
 def _write(blocks: Iterable[Block]) -> Iterator[str]:

@@ -9,11 +9,13 @@ from typing import Final
 from lms_desktop.import_export.questions.typed.answer_lists import letter_entries
 from lms_desktop.import_export.questions.typed.labels import BULLET, CAPTION, LETTER, LabelledLine, LineKind
 from lms_desktop.import_export.questions.typed.lines import OBJECT, TypedLine
+from lms_desktop.import_export.questions.typed.numbering import resolve_numbers
 
 _LOOKAHEAD: Final = 150  # lines
 _BARE_LETTER: Final = re.compile(rf"\s*{LETTER}", re.IGNORECASE)
 _QUANTITY: Final = re.compile(r"\s*+\d++ ?(?P<unit>\w)")
 _BULLET: Final = re.compile(rf"\s*+(?:{BULLET}\s*){{1,2}}")
+_TASK: Final = re.compile(r"[.…_]{8}|\w ?\?|\d ?[^\W\d]{2,6} ?[)\]]\W*$")  # as in "(2 marks)"
 _ROMAN: Final = re.compile(r"\s*+\(?(i{1,3}|iv|vi{0,3})[.)]\s*", re.IGNORECASE)
 
 
@@ -54,9 +56,15 @@ class QuestionSegment(Segment):
         return self.rows[0].ordinal if self.rows[0].kind is LineKind.NUMBER else None
 
 
+def look_like_parts(options: Sequence[TypedOption]) -> bool:
+    """Return whether half of the lettered lines ask something, carry points or have a line to write on."""
+    tasks = sum(any(_TASK.search(line.text) for line in option.lines) for option in options)
+    return tasks * 2 >= len(options)
+
+
 def find_segments(rows: Sequence[LabelledLine]) -> list[Segment]:
     """Return segments that hold each of the rows once, in order."""
-    segments = _Segmenter(rows).read()
+    segments = _Segmenter(resolve_numbers(rows)).read()
     _find_unlabelled_options([segment for segment in segments if isinstance(segment, QuestionSegment)])
     return segments
 
@@ -64,6 +72,8 @@ def find_segments(rows: Sequence[LabelledLine]) -> list[Segment]:
 def _continues(previous: LabelledLine, row: LabelledLine) -> bool:
     """Return whether a row is a further option. Letters may be skipped, repeated or in columns."""
     if row.kind is not LineKind.OPTION or row.ordinal == 1 or abs(row.ordinal - previous.ordinal) > 3:
+        return False
+    if row.name.isdecimal() != previous.name.isdecimal():
         return False
     return row.style == previous.style or row.name.isupper() == previous.name.isupper()
 
@@ -163,21 +173,7 @@ class _Segmenter:
                 return False
         if self._kind(end) is LineKind.ANSWER:
             return bool(self._rows[end].content.text)
-        return end in self._lists or self._asks_with_bullets(start) or self._answered_numbers(end) > 0
-
-    def _answered_numbers(self, start: int) -> int:
-        """Return the length of a list from 1 that asks nothing and has an answer line below it, or 0."""
-        if self._kind(start) is not LineKind.NUMBER or self._rows[start].ordinal != 1:
-            return 0
-        end = self._skip_numbers(start)
-        asks = any("?" in row.line.text for row in self._rows[start:end])
-        return end - start if end - start > 1 and not asks and self._kind(end) is LineKind.ANSWER else 0
-
-    def _skip_numbers(self, start: int) -> int:
-        end = start + 1
-        while self._kind(end) is LineKind.NUMBER and _is_next_number(self._rows[end - 1], self._rows[end]):
-            end += 1
-        return end
+        return end in self._lists or self._asks_with_bullets(start)
 
     def _asks_with_bullets(self, index: int) -> bool:
         bullets = [row for row in self._rows[index + 1 : index + 3] if _BULLET.match(row.line.text)]
@@ -211,9 +207,7 @@ class _Segmenter:
 
     def _read_stem(self, question: QuestionSegment) -> None:
         while kind := self._kind(self._index):
-            if kind is LineKind.NUMBER and (length := self._inner_numbers(question)):
-                self._index += length
-            elif kind is LineKind.OPTION and question.number is not None and self._is_list_of_statements():
+            if kind is LineKind.OPTION and question.number is not None and self._is_list_of_statements():
                 self._index = self._lists[self._index][-1] + 1
             elif self._continues_stem(kind):
                 self._index += 1
@@ -239,37 +233,14 @@ class _Segmenter:
         return all(quantities) and len({match["unit"] for match in quantities if match}) == 1
 
     def _is_list_of_statements(self) -> bool:
-        """Return whether this lettered list is followed by the real options, in another style."""
-        following = self._skip_text(self._lists[self._index][-1] + 1)
-        if following not in self._lists:
-            return False
+        """Return whether this list is followed by the real options, in another style, or by what is asked."""
+        end = self._lists[self._index][-1] + 1
+        following = self._skip_text(end)
         first = self._rows[self._index]
+        if following not in self._lists or self._starts_answer_list(following):
+            return first.name.isdecimal() and any("?" in row.line.text for row in self._rows[end:following])
         second = self._rows[following]
         return (first.name, first.style) != (second.name, second.style)
-
-    def _inner_numbers(self, question: QuestionSegment) -> int:
-        """Return how many numbered rows from here are a list within the question, and not new questions."""
-        head = question.rows[0]
-        first = self._rows[self._index]
-        if first.style == "word":
-            return 0
-        if question.number is None:
-            return self._answered_numbers(self._index)
-        end = self._skip_numbers(self._index)
-        later = (self._rows[index] for index in self._ahead(end) if self._kind(index) is LineKind.NUMBER)
-        following = next((row for row in later if row.style == head.style), None)
-        resumes = following is not None and following.ordinal == head.ordinal + 1
-        length = end - self._index
-        is_open = not (question.options or question.answers)
-        if first.ordinal == head.ordinal + 1 and not resumes:
-            return 0
-        restarts = following is not None and following.ordinal == 1
-        if length > 2 and restarts and _is_next_number(head, self._rows[end - 1]):
-            return length - 1  # Question 5 follows option 4.
-        if first.style != head.style or first.line.indent > head.line.indent + 1:
-            return length if is_open or resumes else 0
-        is_asked = self._kind(self._skip_text(end)) in (LineKind.OPTION, LineKind.ANSWER)
-        return length if length > 1 and first.ordinal == 1 and (resumes or (is_open and is_asked)) else 0
 
     def _read_options(self) -> list[TypedOption]:
         indexes = self._lists[self._index]
@@ -293,6 +264,8 @@ class _Segmenter:
         if not any(part.text for part in options[-1].lines):
             return True
         is_next_question = self._skip_text(self._index) in self._lists
+        if look_like_parts(options) and not is_next_question:
+            return not self._starts_answer_list(self._index)
         if line.follows_gap or is_next_question:
             return False
         is_wrapped = line.text.lstrip()[0].islower() and len(options[-1].lines[-1].text) > 50
@@ -334,8 +307,7 @@ class _Segmenter:
         while self._kind(self._index) in (LineKind.TEXT, LineKind.OPTION):
             row = self._rows[self._index]
             is_letter = row.kind is LineKind.OPTION or _BARE_LETTER.fullmatch(row.line.text)
-            is_question = self._index + 1 in self._lists or self._answered_numbers(self._index + 1)
-            if is_question or (lines[-1].text and not is_letter):
+            if self._index + 1 in self._lists or (lines[-1].text and not is_letter):
                 break
             lines.append(self._take().line)
         return lines
@@ -350,9 +322,7 @@ class _Segmenter:
             is_question = (
                 self._kind(self._index + 1) in (LineKind.OPTION, LineKind.ANSWER) and question.number is None
             )
-            if kind is LineKind.NUMBER and (length := self._inner_numbers(question)):
-                self._index += length
-            elif kind is LineKind.OPTION and not previous.line.text.endswith("?"):
+            if kind is LineKind.OPTION and not previous.line.text.endswith("?"):
                 self._index = self._lists[self._index][-1] + 1
             elif kind is LineKind.TEXT and is_attached and not is_question and not line.text.endswith("?"):
                 self._index += 1
@@ -361,24 +331,11 @@ class _Segmenter:
         return [row.line for row in self._rows[start : self._index]]
 
 
-def _is_next_number(previous: LabelledLine, row: LabelledLine) -> bool:
-    is_level = abs(row.line.indent - previous.line.indent) < 2
-    return is_level and (row.style, row.ordinal) == (previous.style, previous.ordinal + 1)
-
-
 def _unlettered_options(stem: Sequence[LabelledLine]) -> list[TypedOption]:
-    """Return the options at the end of a question's text, if they have numbers or bullets."""
+    """Return the options at the end of a question's text, if they have Roman numerals or bullets."""
     rows = stem[1:] if stem[0].content.text else stem[2:]
-    options: list[TypedOption] = []
-    for row in rows:
-        if row.kind is LineKind.NUMBER and row.ordinal in (1, len(options) + 1):
-            options = [*options[: row.ordinal - 1], TypedOption(row)]
-        elif options:
-            options[-1].more.append(row.line)
-    if len(options) > 1 and (not options[-1].more or options[-2].more):
-        return options
     for pattern in (_ROMAN, _BULLET):
-        options = []
+        options: list[TypedOption] = []
         for row in reversed(rows):
             if not (match := pattern.match(row.line.text)):
                 break

@@ -125,10 +125,12 @@ class PasteQuestionsDialog(Dialog):
         """Go on to the questions, or add them if they are already shown."""
         if self.tabs.currentIndex() == 0:
             self.tabs.setCurrentIndex(1)
-        elif self.review.select_missing_key():
+        elif part := self.review.select_unfinished():
             self.review.table.setFocus()
             self.error_banner.set_message(
-                _("This question has no key. Choose its answer, make it an essay, or untick it.")
+                _("A picture or formula could not be read. Double-click the row to replace it, or untick it.")
+                if part.has_placeholder
+                else _("This question has no key. Choose its answer, make it an essay, or untick it.")
             )
         elif self._reviewed_text == self.text.toPlainText():
             super().submit()

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from string import ascii_uppercase
+from typing import Final
 
 import msgspec
 from msgspec.structs import replace
@@ -23,10 +24,13 @@ from lms_desktop.views.widgets.common import (
     label,
     named,
     vbox,
+    wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.tables import CellCheck, Column, Table
+
+_LETTERED: Final = "lettered"  # in place of a part's ID: the settings of every question that may have parts
 
 
 class _PartsTable(Table[TypedPart]):
@@ -78,6 +82,12 @@ class PasteReview(QWidget):
         )
         self.table.row_selected.connect(lambda _part: self._show_selected())
         self.table.option_typed.connect(self._type_key)
+        self._lettered = DropDown("paste_questions.lettered", _("Lettered lines are"))
+        self._lettered.addItem(_("Options"), "single_choice")
+        self._lettered.addItem(_("Parts of a question"), "essay")
+        self._lettered.setToolTip(_("This applies to every question without a key."))
+        self._lettered.activated.connect(self._change_lettered)
+        self._lettered_row = wrap_layout(hbox(label(_("Lettered lines are")), self._lettered, None))
         self._source = ItemText("paste_questions.source")
         self._question = vbox()
         self._origin = label("", "muted", wrap=True)
@@ -86,29 +96,37 @@ class PasteReview(QWidget):
         source = vbox(label(_("Source"), "muted"), self._source, None)
         question = vbox(self._kind, self._question, self._origin, None)
         layout = hbox(gap=16, margins=(0, 10, 0, 0))
-        layout.addWidget(self.table, 4)
+        layout.addLayout(vbox(self._lettered_row, self.table, stretch=1), 4)
         layout.addWidget(_scrolling(source), 3)
         layout.addWidget(_scrolling(question), 3)
         self.setLayout(layout)
-        self._show_selected()
+        self.set_parts(())
 
     def set_parts(self, parts: Sequence[TypedPart]) -> None:
         self.parts = parts
         self.table.set_rows(parts)
-        if parts and self.table.selected_row() is None and not self.select_missing_key():
+        lettered = next((part for part in parts if part.may_have_parts), None)
+        self._lettered_row.setVisible(lettered is not None)
+        if lettered:
+            self._lettered.setCurrentIndex(self._lettered.findData(self._default(lettered).kind))
+        if parts and self.table.selected_row() is None and not self.select_unfinished():
             self.table.select(next((part for part in parts if part.settings.is_question), parts[0]).id)
         self._show_selected()
 
     def settings(self, part: TypedPart) -> PartSettings:
-        return self._corrections.get(part.id, part.settings)
+        return self._corrections.get(part.id, self._default(part))
 
-    def select_missing_key(self, start: int = 0) -> bool:
-        """Select the first question from an index that needs a key, and return whether there is one."""
+    def _default(self, part: TypedPart) -> PartSettings:
+        return self._corrections.get(_LETTERED, part.settings) if part.may_have_parts else part.settings
+
+    def select_unfinished(self, start: int = 0) -> TypedPart | None:
+        """Select and return the first ticked row from an index that lacks its key, or has a placeholder."""
         for part in self.parts[start:]:
-            if self.settings(part).needs_key:
+            settings = self.settings(part)
+            if settings.needs_key or (settings.is_included and part.has_placeholder):
                 self.table.select(part.id)
-                return True
-        return False
+                return part
+        return None
 
     def input_text(self) -> str:
         return msgspec.json.encode(self._corrections, order="deterministic").decode()
@@ -123,6 +141,8 @@ class PasteReview(QWidget):
             return _("Answer list")
         if not settings.is_included:
             return _("Not used")
+        if part.has_placeholder:
+            return _("Incomplete")
         if settings.needs_key:
             return _("No key")
         key = {"essay": _("Essay"), "unused": _("Text"), "short_answer": _("Short answer")}.get(
@@ -134,7 +154,7 @@ class PasteReview(QWidget):
         settings = self.settings(part)
         if not settings.is_included:
             return ""
-        if settings.needs_key:
+        if settings.needs_key or part.has_placeholder:
             return "danger"
         return "warning" if part.notes else "success"
 
@@ -149,6 +169,17 @@ class PasteReview(QWidget):
         self.table.update_rows([part])
         if part == self.table.selected_row():
             self._show_key(part)
+        self.input_changed.emit()
+
+    def _change_lettered(self) -> None:
+        kind = self._lettered.currentData()
+        self._corrections[_LETTERED] = PartSettings(kind)
+        for part in self.parts:
+            corrected = self._corrections.get(part.id)
+            if part.may_have_parts and corrected and not (corrected.key or corrected.answer):
+                self._corrections[part.id] = replace(corrected, kind=kind)
+        self.table.update_rows(self.parts)
+        self._show_selected()
         self.input_changed.emit()
 
     def _change_kind(self) -> None:
@@ -171,7 +202,7 @@ class PasteReview(QWidget):
             return
         self._choose(part, index)
         if self.settings(part).kind == "single_choice":
-            self.select_missing_key(self.parts.index(part))
+            self.select_unfinished(self.parts.index(part))
 
     def _show_selected(self) -> None:
         clear_layout(self._question)
