@@ -56,7 +56,7 @@ class Displayed:
     """What the app's sanitiser makes of a text."""
 
     def __init__(self, source: str) -> None:
-        (markup,) = render_html(item_html(source), lambda _url: None, find_tex=False).parts
+        (markup,) = render_html(item_html(source), lambda _url: None, is_file=False).parts
         assert isinstance(markup, Markup)
         self.embeds = markup.embeds
         self.root = parse_html(

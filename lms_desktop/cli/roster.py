@@ -1,7 +1,7 @@
 """`lms-desktop roster import`: brings accounts and classes into line with a roster."""
 
 import argparse
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -15,7 +15,7 @@ from lms_desktop.client.files.csv_export import save_csv
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.people.people import ROLE_LABELS, save_invitations
 from lms_desktop.client.people.roster import importer
-from lms_desktop.client.people.roster.columns import RosterField, suggest_mapping
+from lms_desktop.client.people.roster.columns import ColumnMapping, RosterField, suggest_mapping
 from lms_desktop.client.people.roster.comparison import (
     AccountChange,
     RosterOptions,
@@ -24,6 +24,7 @@ from lms_desktop.client.people.roster.comparison import (
 )
 from lms_desktop.client.people.roster.files import RosterTable, recall_headings
 from lms_desktop.client.people.roster.groups import describe_group_review, list_group_reviews
+from lms_desktop.client.people.roster.name_columns import ignored_columns, suggest_columns
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
@@ -37,7 +38,9 @@ def main(arguments: Sequence[str]) -> int:
     parser = argparse.ArgumentParser(prog="lms-desktop roster")
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
     command = add_command(commands, "import", _("import people and classes"), _import, has_dry_run=True)
-    command.add_argument("file", type=Path, metavar="FILE", help=_("a CSV, .xlsx or OneRoster file"))
+    command.add_argument(
+        "file", type=Path, metavar="FILE", help=_("a CSV, .xlsx, .xls, .ods, HTML or OneRoster file")
+    )
     command.add_argument(
         "--invitations", type=Path, metavar="FOLDER", help=_("where to save the invitations of new people")
     )
@@ -236,7 +239,7 @@ async def _preview(session: Session, options: argparse.Namespace) -> RosterPlan:
     if unknown:
         raise InvalidFileError(_("The roster has no column with this heading."), location=min(unknown))
     role = Role[options.role.upper()] if options.role else None
-    mapping = suggest_mapping(table.headings, columns)
+    mapping = _declared_mapping(table, columns)
     chosen = RosterOptions(
         role,
         mapping,
@@ -251,7 +254,35 @@ async def _preview(session: Session, options: argparse.Namespace) -> RosterPlan:
         raise InvalidInputError(plan.refusal, hint=hint)
     if plan.needs_role:
         raise InvalidInputError(_("Some new people have no role in the file. Choose one with --role."))
+    ignored = ignored_columns(table, mapping)
+    titles = [
+        table.column_title(column) for column in ignored if table.headings[column].casefold() not in columns
+    ]
+    if titles:
+        plan.warnings.append(_("Columns that are not imported: {names}.").format(names=", ".join(titles)))
     return plan
+
+
+def _declared_mapping(table: RosterTable, columns: Mapping[str, str]) -> ColumnMapping:
+    """Return what the headings and `--column` say.
+
+    Raises:
+        InvalidFileError: Other columns seem to hold the names, or part of them. Nobody would check a guess.
+    """
+    mapping = suggest_mapping(table.headings, columns)
+    options = [
+        f'--column "{table.headings[column]}={field}"'
+        for field, suggested in suggest_columns(table, columns).items()
+        for column in suggested
+        if field not in mapping and table.headings[column]
+    ]
+    if options:
+        hint = _("If this is right, add {options}. To ignore a column, leave out the word after its “=”.")
+        raise InvalidFileError(
+            _("The headings do not say which columns hold the whole name."),
+            hint=hint.format(options=" ".join(options)),
+        )
+    return mapping
 
 
 def _number_columns(table: RosterTable) -> RosterTable:

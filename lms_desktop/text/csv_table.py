@@ -118,6 +118,7 @@ def csv_reader(text: str, *, has_header: bool = False) -> Any:
         text: An Excel ``sep=;`` directive on the first line sets the delimiter and is read as a blank row.
         has_header: Treat the file as a single column if its first line has no delimiter.
     """
+    text = re.sub(r"\A#TYPE [\w.]+", "", text)  # Windows PowerShell's Export-Csv starts with this line.
     directive = re.match(r"""\s*"?sep=([,;\t|])"?[,;\t|]*(?=\r|\n)""", text, re.IGNORECASE)
     delimiter = directive[1] if directive else _detect_delimiter(text, has_header)
     rest = text[directive.end() :] if directive else text

@@ -22,6 +22,8 @@ from lms_desktop.text.html_styles import (
     colour_marks,
     is_coloured,
     is_shaded,
+    list_type,
+    number_items,
     pixels,
 )
 from lms_desktop.text.markdown import TEX
@@ -477,40 +479,14 @@ def _list(element: Any, css: Css, children: Iterable[Block]) -> list[Block]:
     return [*before, Block("ul", bullets)] if bullets else before
 
 
-def _numbered_lists(element: Any, css: Css, items: list[Block]) -> Iterable[Block]:
-    """Yield an HTML numbered list as one or more lists, split wherever the numbers do not rise by one.
-
-    A Markdown list cannot skip numbers.
-    """
-    kind = element.get("type")
-    style = element.xpath("string(li/@style)") + css.get("list-style-type", "")
-    if numbering := re.search("(lower|upper)-(alpha|latin|roman)", style):
-        kind = ("iI" if numbering[2] == "roman" else "aA")[numbering[1] == "upper"]
-    for start, run in _consecutive_items(element, items):
+def _numbered_lists(element: Any, css: Css, items: list[Block]) -> Iterator[Block]:
+    kind = list_type(element, css)
+    for start, indexes in number_items(element, [dict(item.attributes)["value"] for item in items]):
         attributes = [("start", str(start))] if start != 1 else []
-        if kind in ("a", "A", "i", "I"):
+        if kind != "1":
             attributes.append(("type", kind))
-        yield Block("ol", tuple(run), attributes=tuple(attributes))
-
-
-def _consecutive_items(element: Any, items: list[Block]) -> list[tuple[int, list[Block]]]:
-    """Return each run of consecutively numbered items, with its first number."""
-    is_reversed = "reversed" in element.attrib
-    number = _number(element.get("start", ""), len(items) if is_reversed else 1)
-    runs: list[tuple[int, list[Block]]] = []
-    following = None
-    for item in items:
-        number = _number(dict(item.attributes)["value"], number)
-        if number != following:
-            runs.append((number, []))
-        runs[-1][1].append(Block("li", item.children))
-        following = number + 1
-        number = number - 1 if is_reversed else following
-    return runs
-
-
-def _number(text: str, default: int) -> int:
-    return int(text) if re.fullmatch("[0-9]{1,9}", text.strip()) else default
+        run = tuple(Block("li", items[index].children) for index in indexes)
+        yield Block("ol", run, attributes=tuple(attributes))
 
 
 def _table(element: Any, children: tuple[Block, ...]) -> Iterable[Block]:

@@ -1,7 +1,11 @@
-"""Reads the few CSS properties that carry meaning in pasted and imported HTML, such as bold text."""
+"""Reads the few CSS properties that carry meaning in HTML, such as superscripts and list numbers."""
 
 import re
+from collections.abc import Sequence
 from typing import Any, Final, NamedTuple
+
+from lms_desktop.text.html_policy import BLOCK_TAGS, is_displayed
+from lms_desktop.text.symbol_fonts import decode_symbols
 
 Css = dict[str, str]
 """CSS declarations: the lower-case value of each property."""
@@ -87,6 +91,84 @@ class StyleSheet:
         for name in element.get("class", "").split():
             css |= self._rules.get(f".{name}", {}) | self._rules.get(f"{element.tag}.{name}", {})
         return css | _declarations(element.get("style", ""))
+
+
+def list_type(element: Any, css: Css) -> str:
+    """Return how an `ol` element counts: "1", "a", "A", "i" or "I"."""
+    style = element.xpath("string(li/@style)") + css.get("list-style-type", "")
+    if numbering := re.search("(lower|upper)-(alpha|latin|roman)", style):
+        return ("iI" if numbering[2] == "roman" else "aA")[numbering[1] == "upper"]
+    return str(element.get("type")) if element.get("type") in ("a", "A", "i", "I") else "1"
+
+
+def number_items(element: Any, values: Sequence[str]) -> list[tuple[int, list[int]]]:
+    """Split an `ol` element wherever its numbers do not rise by one, which Markdown and Qt cannot show.
+
+    Args:
+        values: The `value` attribute of each displayed item, or "".
+
+    Returns:
+        The first number of each run, and the indexes of its items.
+    """
+    is_reversed = "reversed" in element.attrib
+    number = read_count(element.get("start", ""), len(values) if is_reversed else 1)
+    runs: list[tuple[int, list[int]]] = []
+    following = None
+    for index, value in enumerate(values):
+        number = read_count(value, number)
+        if number != following:
+            runs.append((number, []))
+        runs[-1][1].append(index)
+        following = number + 1
+        number = number - 1 if is_reversed else following
+    return runs
+
+
+def read_count(text: str, default: int) -> int:
+    """Return the value of an attribute such as `start`, or `default` if it is invalid."""
+    return int(text) if re.fullmatch("[0-9]{1,9}", text.strip()) else default
+
+
+def apply_styles(root: Any) -> None:
+    """Rewrite an lxml document so that its powers, symbols and list numbers are right without its CSS."""
+    _apply_styles(root, TextStyle(), StyleSheet("".join(root.xpath("//style/text()"))))
+
+
+def _apply_styles(element: Any, inherited: TextStyle, styles: StyleSheet) -> None:
+    css = styles.css(element)
+    style = inherited.inside(element.tag, css)
+    if (text := decode_symbols(element.text or "", style.font)) != (element.text or ""):
+        element.text = text
+    for child in list(element):
+        if (tail := decode_symbols(child.tail or "", style.font)) != (child.tail or ""):
+            child.tail = tail
+        if child.tag not in ("math", "svg"):
+            _apply_styles(child, style, styles)
+    if element.tag == "ol":
+        element.set("type", list_type(element, css))
+        _split_list(element)
+    elif element.tag not in (*BLOCK_TAGS, "img"):
+        for tag in (style.marks - inherited.marks - {element.tag}) & {"sup", "sub"}:
+            script = element.makeelement(tag)
+            script.text = element.text
+            script.extend(list(element))
+            element.text = None
+            element.append(script)
+
+
+def _split_list(element: Any) -> None:
+    items = [item for item in element.iterchildren("li") if is_displayed(item.tag, item.attrib)]
+    for start, (first, *_others) in reversed(
+        number_items(element, [item.get("value", "") for item in items])
+    ):
+        if first:
+            part = element.makeelement("ol", {**element.attrib, "start": str(start)})
+            part.extend([items[first], *items[first].itersiblings()])
+            part.tail = element.tail
+            element.tail = None
+            element.addnext(part)
+        else:
+            element.set("start", str(start))
 
 
 def _declarations(source: str) -> Css:

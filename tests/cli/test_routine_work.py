@@ -477,6 +477,21 @@ def test_an_erased_person_is_not_added_again_from_a_roster(shell: Shell) -> None
     assert shell.run(IMPORT)["new"] == ["dev"]
 
 
+def test_a_roster_import_names_the_columns_that_it_ignores(shell: Shell) -> None:
+    Path("roster.csv").write_text("sAMAccountName,displayName,Office,Phone\nzq0412,Zoe Quist,B2,555\n")
+    result = shell.run_without_writes(f"{IMPORT} --role student --column Phone= --dry-run")
+    assert result["new"] == ["zq0412"]
+    assert result["warnings"] == ["Columns that are not imported: Office."]
+
+
+def test_a_script_must_declare_the_columns_that_seem_to_hold_surnames(shell: Shell) -> None:
+    Path("roster.csv").write_text("Paterno,Materno,Nombres\nRuiz,Vega,Ana\nDemir,Soto,Luz\n")
+    shell.run_without_writes(f"{IMPORT} --role student", status=ExitStatus.BAD_INPUT)
+    shell.run(f"{IMPORT} --role student --column Paterno=last_name --column Materno=last_name")
+    accounts = asyncio.run(people.list_accounts(shell.room.admin))
+    assert {"Ana Ruiz Vega", "Luz Demir Soto"} <= {account.name for account in accounts}
+
+
 def test_a_roster_without_headings_has_numbered_columns(shell: Shell) -> None:
     Path("roster.csv").write_text("Ine,Last\nBo,Chan\n")
     shell.run(f"{IMPORT} --role student --no-headings --column 1=first_name --column 2=last_name")

@@ -97,6 +97,15 @@ def docx() -> bytes:
     return _ooxml("wordprocessingml.document", parts)
 
 
+def numbered_docx(body: str, numbering: str) -> bytes:
+    parts = {
+        "word/document.xml": _wrap(f"w:document {_NAMESPACES}", _wrap("w:body", body)),
+        "word/numbering.xml": _wrap(f"w:numbering {_NAMESPACES}", numbering),
+        "word/_rels/document.xml.rels": _relationships("numbering", "numbering.xml"),
+    }
+    return _ooxml("wordprocessingml.document", parts)
+
+
 def pptx() -> bytes:
     """Three slides: a power and `CODE`, a hidden one, and `STACK`."""
 

@@ -7,6 +7,7 @@ from PySide6.QtGui import QGuiApplication
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
+from lms_desktop.client.cohorts.cohorts import load_cohorts
 from lms_desktop.views.grading.grade_import import GradeImportDialog
 from lms_desktop.views.screen.page import Route
 from tests.support.files.workbooks import write_workbook
@@ -44,13 +45,29 @@ def test_a_teacher_pastes_and_imports_her_own_marks(omar, tmp_path: Path) -> Non
     omar.wait_until(lambda: mia(omar).cells[0].latest.points == 300)
 
 
+def test_an_xls_class_list_becomes_a_class(open_app, run) -> None:
+    ines = open_app("A").sign_in("ines")
+    ines.press("nav.people")
+    ines.page.import_file(Path(__file__).parents[1] / "documents" / "marks.xls")
+    ines.wait_for_text("1 new")  # The other student is inactive.
+    ines.wait_for_text("Columns that are not imported: ID, Share, Mark, Date.")
+    ines.press("import.ok")
+    ines.wait_for_text("Roster imported")
+    classes = {row.title: row.members for row in run(load_cohorts(ines.page.session))}
+    assert len(classes["6A"]) == 1
+
+
 def test_the_office_corrects_a_roster_and_pasted_names(open_app, tmp_path: Path) -> None:
     ines = open_app("A").sign_in("ines")
     rows = ["Hill School", "Child|Std|Section", "Asha Rao|6|A", "Dev Shah|7|A", "Class Average"]
     path = write_workbook(tmp_path, {"List": rows}, "A1:C1")
     ines.press("nav.people")
     ines.page.import_file(path)
-    ines.wait_for_text("name column is missing")
+    ines.wait_for_text("Some headings in row 2 are not known")
+    ines.wait_for_text("Columns that are not imported: Std.")
+    ines.press("import.columns")
+    click_box(ines, "import", 1, HEADING_BOX)
+    ines.wait_for_text("No headings were recognised")
     click_box(ines, "import", 1, HEADING_BOX)
     choose_role(ines, "import", 0, "Full name")
     choose_role(ines, "import", 1, "Classes: join with Section")

@@ -23,7 +23,7 @@ class FormattedText:
         Args:
             files: The paths in the archive among which images are looked up. Nothing else is loaded.
         """
-        content = render_html(self._to_html(self.source), lambda _url: None, find_tex=False)
+        content = render_html(self._to_html(self.source), lambda _url: None, is_file=False)
         if content.is_truncated:
             return escape(self.source)
         (markup,) = content.parts

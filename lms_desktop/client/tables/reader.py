@@ -1,26 +1,33 @@
-"""Reads sheets from CSV files, Excel workbooks and the clipboard. The functions block."""
+"""Reads sheets from CSV files, workbooks, HTML tables and the clipboard. The functions block."""
 
 import codecs
 import csv
 import io
+import re
 import zipfile
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from dataclasses import replace
 from itertools import islice
 from pathlib import Path
 
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, file_read_error
 from lms_desktop.client.files.csv_export import formula_escapes
-from lms_desktop.client.tables.sheet import HEADING_SEARCH_ROWS, MAX_COLUMNS, MAX_ROWS, NumberedRow, Sheet
+from lms_desktop.client.tables.sheet import HEADING_SEARCH_ROWS, MAX_COLUMNS, MAX_ROWS, Sheet, fill_down
+from lms_desktop.documents.office.conversion import OLE_SIGNATURE, NumberedRow, read_cells
+from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.i18n import N_, _
 from lms_desktop.text.csv_table import CsvEncodingError, CsvFormatError, csv_reader, decode_csv, number_rows
 
 MAX_FILE_BYTES = 20_000_000
 MAX_UNPACKED_BYTES = 100_000_000
 MAX_PASTED_CELLS = 20_000
+MAX_SHEETS = 100
 ZIP_SIGNATURE = b"PK\x03\x04"
-_OLE_SIGNATURE = b"\xd0\xcf\x11\xe0"
+_DAMAGED = N_("The file is damaged or in another format. Save it as .xlsx or CSV.")
+_WORKBOOK_PROBLEMS = {
+    "damaged": _DAMAGED,
+    "password": N_("This workbook has a password. Save a copy without one."),
+}
 _LEGACY_ENCODINGS = (  # codec, ISO 15924 script, title
     ("cp1252", "Latn", N_("Western (Windows)")),
     ("cp1256", "Arab", N_("Arabic (Windows)")),
@@ -80,9 +87,8 @@ def open_zip(data: bytes) -> Iterator[zipfile.ZipFile]:
             yield archive
     except CsvFormatError:
         raise
-    except Exception as error:  # zipfile and openpyxl raise many types for damaged files.
-        message = _("The file is damaged or in another format. Save it as .xlsx or CSV.")
-        raise CsvFormatError(message) from error
+    except Exception as error:  # zipfile raises many types for damaged files.
+        raise CsvFormatError(_(_DAMAGED)) from error
 
 
 def read_sheets(name: str, data: bytes, script: str = "") -> list[Sheet]:
@@ -92,22 +98,36 @@ def read_sheets(name: str, data: bytes, script: str = "") -> list[Sheet]:
     choose from. Those for `script` (ISO 15924) come first.
 
     Raises:
-        CsvFormatError: The file is damaged, empty, too large or in another format.
+        CsvFormatError: The file is damaged, empty, too large, in another format or has a password.
     """
-    if data.startswith(_OLE_SIGNATURE):
-        raise CsvFormatError(
-            _("This workbook is password-protected or in an old format. Save it as .xlsx or CSV.")
-        )
     if data.startswith(ZIP_SIGNATURE):
-        from lms_desktop.client.tables.workbook import read_workbook  # openpyxl is slow to import
-
         with open_zip(data):
-            sheets = [replace(sheet, cells=limit_rows(sheet.cells)) for sheet in read_workbook(data)]
+            sheets = list(_read_workbook(data))
+    elif data.startswith(OLE_SIGNATURE) or _is_html(name, data):
+        sheets = list(_read_workbook(data))
     else:
         sheets = _read_csv(name, data, script)
     if not any(sheet.cells for sheet in sheets):
         raise CsvFormatError(_("The file is empty. It needs one row for each person."))
     return [sheet for sheet in sheets if sheet.cells]
+
+
+def _is_html(name: str, data: bytes) -> bool:
+    """School systems export web pages named .xls. In a CSV file, markup can be the text of a cell."""
+    text = decode_text(data) or ""
+    may_be_page = name.lower().endswith((".xls", ".htm", ".html")) or text.lstrip().startswith("<")
+    return may_be_page and bool(re.search(r"(?i)<(html|table)\b", text))
+
+
+def _read_workbook(data: bytes) -> Iterator[Sheet]:
+    result = read_cells(data)
+    if result.problem:
+        too_large = N_("The workbook is too large to read. Copy the list into a new workbook.")
+        raise CsvFormatError(_(_WORKBOOK_PROBLEMS.get(result.problem, too_large)))
+    for number, sheet in enumerate(result.worksheets[:MAX_SHEETS], 1):
+        fill_down(sheet.rows, sheet.merged)
+        title = sheet.title or _("Table {number}").format(number=number)
+        yield Sheet(title, limit_rows(sheet.rows), sheet.merged, left_out=sheet.summary_lines)
 
 
 def limit_rows(source: Iterable[NumberedRow]) -> tuple[NumberedRow, ...]:

@@ -5,8 +5,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import zip_longest
-from typing import NamedTuple, Self
+from typing import Self
 
+from lms_desktop.documents.office.conversion import MergedRange, NumberedRow
 from lms_desktop.i18n import _
 
 MAX_ROWS = 10_000
@@ -15,19 +16,8 @@ HEADING_SEARCH_ROWS = 30
 MAX_HEADING_ROWS = 4
 HEADING_SEPARATOR = " / "
 
-NumberedRow = tuple[int, list[str]]
-"""A 1-based line number, and the cells of that line."""
 ColumnRoles = Mapping[str, tuple[int, ...]]
 """The zero-based columns that hold each kind of value. Several columns are joined."""
-
-
-class MergedRange(NamedTuple):
-    """Merged cells. Lines are 1-based, columns are zero-based, and both ends are included."""
-
-    top: int
-    bottom: int
-    left: int
-    right: int
 
 
 @dataclass(frozen=True)

@@ -4,5 +4,6 @@ Start with `conversion.convert_document`, which the app calls. It runs `converte
 subprocess. There, `package.OfficePackage` removes hidden content such as speaker notes, `reader` extracts the
 text, and LibreOffice or office2pdf draws the pages.
 
-`odf_html` has a separate job: it converts content that is pasted from LibreOffice to HTML.
+`odf_html` and `word_blocks` read pasted content and tests. Every reader takes its list numbers from
+`numbering`, and its worksheets from `spreadsheets`.
 """

@@ -5,7 +5,7 @@ import shutil
 import tempfile
 import threading
 from pathlib import Path
-from typing import Final, Literal
+from typing import Final, Literal, NamedTuple
 
 import msgspec
 
@@ -16,9 +16,10 @@ from lms_desktop.system.limited_process import ResourceLimitError, ResourceLimit
 CONVERSION_LIMITS: Final = ResourceLimits(seconds=60.0, memory=1_500_000_000)
 LEGACY_FORMATS: Final = {"doc": "odt", "ppt": "odp"}
 """The extensions that only LibreOffice reads, and what it converts them to."""
+OLE_SIGNATURE: Final = b"\xd0\xcf\x11\xe0"
 _RAM_DISK: Final = "/dev/shm"
 
-Engine = Literal["libreoffice", "office2pdf", "text", "inspect"]
+Engine = Literal["libreoffice", "office2pdf", "text", "inspect", "cells"]
 
 
 class OfficeError(Exception):
@@ -26,7 +27,9 @@ class OfficeError(Exception):
 
 
 class ConversionRequest(msgspec.Struct):
-    """A request to convert a document with one engine. "inspect" only reports hidden content.
+    """A request to convert a document with one engine.
+
+    "inspect" only reports hidden content, and "cells" only reads worksheets.
 
     Attributes:
         folder: LibreOffice's working directory, or "" if it must not be used.
@@ -38,6 +41,33 @@ class ConversionRequest(msgspec.Struct):
     engine: Engine
     folder: str = ""
     notice: str = ""
+
+
+NumberedRow = tuple[int, list[str]]
+"""A 1-based line number, and the cells of that line."""
+
+
+class MergedRange(NamedTuple):
+    """Merged cells. Lines are 1-based, columns are zero-based, and both ends are included."""
+
+    top: int
+    bottom: int
+    left: int
+    right: int
+
+
+class Worksheet(NamedTuple):
+    """The text of a spreadsheet's cells.
+
+    Attributes:
+        rows: Every non-blank row, in order. All have the same length.
+        summary_lines: The rows whose formulas summarise a column, such as =AVERAGE(C2:C30) in C31.
+    """
+
+    title: str
+    rows: tuple[NumberedRow, ...]
+    merged: tuple[MergedRange, ...]
+    summary_lines: frozenset[int] = frozenset()
 
 
 class ConversionResult(msgspec.Struct):
@@ -52,6 +82,7 @@ class ConversionResult(msgspec.Struct):
     pdf: bytes = b""
     hidden: list[str] = []
     problem: str = ""
+    worksheets: list[Worksheet] = []
 
 
 def needs_conversion(name: str, data: bytes) -> bool:
@@ -79,6 +110,11 @@ def inspect_document(name: str, data: bytes) -> ConversionResult:
     """
     run = _run_with_libreoffice if is_legacy(name, data) and find_libreoffice() else _run
     return run(ConversionRequest(name, data, "inspect"), CONVERSION_LIMITS, None)
+
+
+def read_cells(data: bytes) -> ConversionResult:
+    """Read the visible worksheets of an .xlsx, .xls, .ods or HTML file, with their hidden rows. Blocking."""
+    return _run(ConversionRequest("", data, "cells"), CONVERSION_LIMITS, None)
 
 
 def convert_document(

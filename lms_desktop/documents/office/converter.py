@@ -18,14 +18,16 @@ import msgspec
 from lms_desktop.documents.office.conversion import (
     CONVERSION_LIMITS,
     LEGACY_FORMATS,
+    OLE_SIGNATURE,
     ConversionRequest,
     ConversionResult,
     OfficeError,
     find_libreoffice,
     is_legacy,
 )
+from lms_desktop.documents.office.numbering import write_labels_as_text
 from lms_desktop.documents.office.package import OfficePackage
-from lms_desktop.documents.office.reader import paginate, read_sections
+from lms_desktop.documents.office.reader import paginate, read_sections, read_worksheets
 from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.documents.text.layout import CELL_MARK, TEXT_ATTACHMENT, without_code_marks
 from lms_desktop.file_types import FileType, file_extension, file_type
@@ -35,7 +37,7 @@ from lms_desktop.system.subprocesses import (
     run_subprocess,
 )
 
-_LEGACY_SIGNATURES: Final = (b"\xd0\xcf\x11\xe0", rb"{\rtf")  # Word also saves RTF as .doc
+_LEGACY_SIGNATURES: Final = (OLE_SIGNATURE, rb"{\rtf")  # Word also saves RTF as .doc
 # No macros and no linked content. Any remaining request goes to a proxy that does not exist.
 _LIBREOFFICE_SETTINGS: Final = {
     "Office.Common/Security/Scripting": {
@@ -64,6 +66,8 @@ def main() -> int:
 
 def _convert(request: ConversionRequest) -> ConversionResult:
     try:
+        if request.engine == "cells":
+            return ConversionResult(worksheets=read_worksheets(request.data))
         if file_type(request.name) is not FileType.OFFICE:
             from lms_desktop.documents.text.markup import find_hidden_content
 
@@ -74,6 +78,8 @@ def _convert(request: ConversionRequest) -> ConversionResult:
         sections = read_sections(package)
     except OfficeError as error:
         return ConversionResult(problem=str(error))
+    except MemoryError:
+        return ConversionResult(problem="large")
     except Exception:  # a malicious file can make a parser raise anything
         return ConversionResult(problem="damaged")
     if request.engine == "libreoffice":
@@ -132,6 +138,12 @@ def _run_office2pdf(package: OfficePackage) -> bytes:
     import office2pdf
     import office2pdf._native  # otherwise imported by name, which PyInstaller cannot see
 
+    if package.format == "docx":
+        write_labels_as_text(package)
+    elif package.format == "xlsx":
+        from lms_desktop.documents.office.spreadsheets import simplify_percentages
+
+        simplify_percentages(package)
     options = office2pdf.ConvertOptions(
         font_paths=[resource("fonts", "DejaVuSans.ttf").parent],
         last_resort_font_family="DejaVu Sans",

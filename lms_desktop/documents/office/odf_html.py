@@ -10,12 +10,12 @@ import zipfile
 from base64 import b64encode
 from collections.abc import Iterator
 from html import escape
-from itertools import takewhile
 from typing import Final, NamedTuple
 
 from lxml import etree
 
 from lms_desktop.documents.office.conversion import OfficeError
+from lms_desktop.documents.office.numbering import odf_labels
 from lms_desktop.documents.office.package import Element, OfficePackage, attribute, local_name
 from lms_desktop.documents.text.layout import MONOSPACE_FONT
 from lms_desktop.i18n import _
@@ -107,8 +107,7 @@ class _HtmlWriter:
         self._package = package
         self._archive = archive
         self._bytes_left = MAX_EMBEDDED_BYTES
-        self._list_styles = {attribute(style, "name"): style for style in package.find_all("list-style")}
-        self._numbers: dict[str, dict[int, int]] = {}  # the latest item number, by list style and level
+        self._labels = odf_labels(package)
         self._floating: list[str] = []  # what follows the current paragraph
         self._footnotes: list[str] = []
         self._notes = [_("Hidden text was left out.")] if package.hidden else []
@@ -202,29 +201,18 @@ class _HtmlWriter:
         return f'<{tag} colspan="{columns}" rowspan="{rows}" bgcolor="{shade}">{self._content(cell)}</{tag}>'
 
     def _list(self, element: Element) -> str:
-        lists = [element, *takewhile(_is_list_part, element.iterancestors())][::2]
-        depth = len(lists)
-        name = attribute(lists[-1], "style-name")
-        levels = self._list_styles.get(name, ())
-        level = next((level for level in levels if attribute(level, "level") == str(depth)), None)
-        kind = attribute(level, "num-format")
-        numbers = self._numbers.setdefault(name, {})
-        continues = attribute(element, "continue-numbering") == "true" or attribute(element, "continue-list")
-        if depth == 1 and not continues:
-            numbers.clear()
         html = ""
         closing = ""
+        expected = None
         for item in element:
-            if local_name(item) != "list-item" or (len(item) and local_name(item[0]) == "list"):
-                html += self._content(item)  # it has no number of its own
+            if (label := self._labels.get(item)) is None:
+                html += self._content(item)
                 continue
-            expected = numbers[depth] + 1 if depth in numbers else attribute(level, "start-value", "1")
-            numbers[depth] = int(attribute(item, "start-value") or expected)
-            for deeper in [other for other in numbers if other > depth]:
-                del numbers[deeper]
-            if not closing or numbers[depth] != expected:
-                html += closing + (f'<ol type="{escape(kind)}" start="{numbers[depth]}">' if kind else "<ul>")
+            if label.number != expected:
+                kind = attribute(label.level, "num-format")
+                html += closing + (f'<ol type="{escape(kind)}" start="{label.number}">' if kind else "<ul>")
                 closing = "</ol>" if kind else "</ul>"
+            expected = label.number + 1
             html += f"<li>{self._content(item)}</li>"
         return html + closing
 
@@ -289,7 +277,3 @@ def _style_owners(element: Element) -> Iterator[Element]:
         yield owner
         if local_name(owner) in ("p", "h"):
             return
-
-
-def _is_list_part(element: Element) -> bool:
-    return local_name(element) in ("list", "list-item", "list-header")

@@ -15,17 +15,24 @@ from typing import Any, Final, TypeAlias
 
 from lxml import etree
 
-from lms_desktop.documents.office.conversion import OfficeError
+from lms_desktop.documents.office.conversion import OLE_SIGNATURE, OfficeError
 
 Element: TypeAlias = Any
 
 MAX_UNPACKED_BYTES: Final = 400_000_000
+_IMPLICIT_PARTS: Final = (".rels", "[content_types].xml", "content.xml", "styles.xml")
+"""The parts that are used although no relationship refers to them."""
 _TRUE: Final = ("1", "true", "on")
 _FALSE: Final = ("0", "false", "off")
 _EXTERNAL_TARGET: Final = re.compile(r"[\w+.-]+:|[/\\]|.*\.\.[/\\]")
 _MAX_STYLE_DEPTH: Final = 20
 _FORMATS: Final = {"document": "docx", "presentation": "pptx", "workbook": "xlsx"}
 _ODF_FORMATS: Final = {"text": "odt", "presentation": "odp", "spreadsheet": "ods"}
+
+
+def is_encrypted_ooxml(data: bytes) -> bool:
+    """Return whether this is the OLE container in which Office stores a package with a password."""
+    return data.startswith(OLE_SIGNATURE) and "EncryptedPackage".encode("utf-16-le") in data
 
 
 def local_name(element: Element) -> str:
@@ -39,8 +46,13 @@ def attribute(element: Element | None, name: str, default: str = "") -> str:
     return next((value for key, value in items if key.rpartition("}")[2] == name), default)
 
 
+def child_value(element: Element | None, child: str, default: str = "") -> str:
+    """Return the `val` attribute of a child, or `default` if anything is missing."""
+    return default if element is None else attribute(element.find("{*}" + child), "val", default)
+
+
 class OfficePackage:
-    """A document without its hidden content and external references.
+    """A document without its hidden content and external references, unless `keeps_hidden`.
 
     Attributes:
         format: The extension that matches the content, such as "pptx".
@@ -48,11 +60,11 @@ class OfficePackage:
         hidden: The kinds of content that were removed: notes, slides, text, cells or comments.
 
     Raises:
-        OfficeError: The file is password-protected or too large. A damaged file can raise anything.
+        OfficeError: The file is password-protected, too large or damaged. Damage can also raise anything.
     """
 
-    def __init__(self, data: bytes) -> None:
-        if data.startswith(b"\xd0\xcf\x11\xe0") and "EncryptedPackage".encode("utf-16-le") in data:
+    def __init__(self, data: bytes, *, keeps_hidden: bool = False) -> None:
+        if is_encrypted_ooxml(data):
             raise OfficeError("password")
         self._zip = zipfile.ZipFile(io.BytesIO(data))
         if sum(info.file_size for info in self._zip.infolist()) > MAX_UNPACKED_BYTES:
@@ -60,12 +72,9 @@ class OfficePackage:
         names = self._zip.namelist()
         if "META-INF/manifest.xml" in names and b"encryption-data" in self._zip.read("META-INF/manifest.xml"):
             raise OfficeError("password")
-        parser = etree.XMLParser(resolve_entities=False, remove_comments=True, remove_pis=True)
-        self._parts = {
-            name: etree.fromstring(content, parser)
-            for name in names
-            if name.lower().endswith((".xml", ".rels")) and (content := self._zip.read(name))
-        }
+        self._parts: dict[str, Element] = {}
+        self._dropped: set[str] = set()
+        self._read_parts()
         self.hidden: set[str] = set()
         if "content.xml" in self._parts:
             self.main = self._parts["content.xml"].find("{*}body")[0]
@@ -83,14 +92,33 @@ class OfficePackage:
             attribute(font, "name"): attribute(font, "font-family") for font in self.find_all("font-face")
         }
         cleaners = {"docx": self._clean_docx, "pptx": self._clean_pptx, "xlsx": self._clean_xlsx}
-        cleaners.get(self.format, self._clean_odf)()
-        self._clean_drawings_and_links()
+        if not keeps_hidden:
+            cleaners.get(self.format, self._clean_odf)()
+            self._clean_drawings_and_links()
+
+    def _read_parts(self) -> None:
+        """Parse the XML parts. One that is malformed is dropped if the document does not use it."""
+        parser = etree.XMLParser(resolve_entities=False, remove_comments=True, remove_pis=True)
+        for info in self._zip.infolist():
+            if not info.filename.lower().endswith((".xml", ".rels")):
+                info.CRC = info.CRC or None  # type: ignore[assignment]  # WPS Office gives pictures none
+            elif content := self._zip.read(info):
+                try:
+                    self._parts[info.filename] = etree.fromstring(content, parser)
+                except etree.XMLSyntaxError:  # such as the editing log of WPS Office
+                    self._dropped.add(info.filename)
+        targets = {target.lower() for part in ("", *self._parts) for target in self._targets(part).values()}
+        for name in map(str.lower, self._dropped):
+            if name in targets or name.endswith(_IMPLICIT_PARTS):
+                raise OfficeError("damaged")
 
     def to_bytes(self) -> bytes:
         """Return the cleaned document."""
         output = io.BytesIO()
         with zipfile.ZipFile(output, "w") as archive:
             for name in dict.fromkeys(self._zip.namelist()):
+                if name in self._dropped:
+                    continue
                 if name in self._parts:
                     content = etree.tostring(self._parts[name], encoding="UTF-8", xml_declaration=True)
                 else:
@@ -149,7 +177,7 @@ class OfficePackage:
     def _targets(self, part: str) -> dict[str, str]:
         folder, name = posixpath.split(part)
         return {
-            link.get("Id"): posixpath.normpath(posixpath.join(folder, link.get("Target"))).lstrip("/")
+            link.get("Id"): posixpath.normpath(posixpath.join(folder, link.get("Target", ""))).lstrip("/")
             for link in self._parts.get(posixpath.join(folder, "_rels", f"{name}.rels"), ())
         }
 
@@ -197,8 +225,6 @@ class OfficePackage:
     def _clean_xlsx(self) -> None:
         from openpyxl.utils.cell import coordinate_to_tuple
 
-        # A cell style's name is optional, but openpyxl requires it.
-        self._remove(style for style in self.find_all("cellStyle") if style.get("name") is None)
         # Keep only the saved results of formulas, because their inputs may be removed below.
         self._remove(cell.find("{*}f") for cell in self.find_all("c") if _has_saved_result(cell))
         for entry in self.main.iter("{*}sheet"):
@@ -253,12 +279,14 @@ class OfficePackage:
 
     def _clean_odf_table(self, table: Element) -> None:
         spans = [
-            span for span, column in _column_spans(table.iter("{*}table-column")) if _is_collapsed(column)
+            span for span, column in column_spans(table.iter("{*}table-column")) if _is_collapsed(column)
         ]
         for row in list(table.iter("{*}table-row")):
-            for columns, cell in _column_spans(row):
+            for columns, cell in column_spans(row):
                 if _is_collapsed(row) or any(columns[0] in span and columns[-1] in span for span in spans):
                     self._remove(cell, "cells")
+                    for key in [key for key in cell.attrib if key.endswith(("value", "value-type"))]:
+                        del cell.attrib[key]
 
     def _clean_drawings_and_links(self) -> None:
         for properties in self.find_all("cNvPr", "docPr"):
@@ -279,7 +307,8 @@ def _is_collapsed(element: Element) -> bool:
     return attribute(element, "visibility") in ("collapse", "filter")
 
 
-def _column_spans(elements: Iterable[Element]) -> Iterator[tuple[range, Element]]:
+def column_spans(elements: Iterable[Element]) -> Iterator[tuple[range, Element]]:
+    """Yield each OpenDocument cell or column with the zero-based columns that it is repeated in."""
     start = 0
     for element in elements:
         end = start + int(attribute(element, "number-columns-repeated", "1"))

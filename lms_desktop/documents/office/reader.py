@@ -3,15 +3,18 @@
 The XML still has the structure, such as lists and tables, that is lost in the PDF preview.
 """
 
-import datetime
 import io
+import re
+import zipfile
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import accumulate, groupby, islice
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 from unicodedata import normalize
 
+from lms_desktop.documents.office.conversion import OLE_SIGNATURE, Worksheet
+from lms_desktop.documents.office.numbering import BULLET, odf_labels, word_labels
 from lms_desktop.documents.office.package import Element, OfficePackage, attribute, local_name
 from lms_desktop.documents.text.layout import (
     CELL_MARK,
@@ -23,11 +26,15 @@ from lms_desktop.documents.text.layout import (
     script,
     table_row,
 )
+from lms_desktop.text.markdown import list_marker
 from lms_desktop.text.symbol_fonts import decode_symbols
 
-MAX_ROWS: Final = 20_000  # per sheet
+MAX_ROWS: Final = 20_000  # per table
 MAX_COLUMNS: Final = 100
 _ANCHOR_CHARS: Final = 24  # of a line, searched for in the PDF
+_PART_LETTER: Final = re.compile(r"^([^\W\d_ivxIVX])\.$")
+"""The label "b.", but no Roman numeral. It is written "b)", the form in which the tutor finds parts."""
+_SLIDE_NUMBERS: Final = {"alphaLc": "a", "alphaUc": "A", "romanLc": "i", "romanUc": "I"}
 _SKIPPED: Final = frozenset({"Fallback", "pPr", "rPr", "instrText", "title", "desc", "tracked-changes", "rt"})
 _NESTED_BLOCKS: Final = frozenset({"txbxContent", "text-box", "custom-shape", "note"})
 _FOOTERS: Final = frozenset({"sldNum", "ftr", "dt", "page-number", "footer", "date-time"})
@@ -43,16 +50,35 @@ class _Run(NamedTuple):
 def read_sections(package: OfficePackage) -> list[str]:
     """Return the layout text of each slide or sheet, or of a whole text document."""
     match package.format:
-        case "xlsx":
-            return list(_read_workbook(package.to_bytes()))
+        case "xlsx" | "ods":
+            sheets = read_worksheets(package.to_bytes())
+            return ["\n".join(table_row(cells) for _line, cells in sheet.rows) for sheet in sheets]
         case "pptx":
             roots = [package.follow(slide) for slide in package.main.iterfind("{*}sldIdLst/{*}sldId")]
-        case "odp" | "ods":
-            roots = [child for child in package.main if local_name(child) in ("page", "table")]
+        case "odp":
+            roots = package.main.findall("{*}page")
         case _:
             roots = [package.main]
     reader = _Reader(package)
     return ["" if root is None else reader.read(root) for root in roots]
+
+
+def read_worksheets(data: bytes) -> list[Worksheet]:
+    """Return the visible worksheets of an .xlsx, .xls or .ods file, or the tables of an HTML file.
+
+    Raises:
+        OfficeError: The file is password-protected, too large or damaged. Damage can also raise anything.
+    """
+    from lms_desktop.documents.office import spreadsheets  # openpyxl is slow to import
+
+    if data.startswith(OLE_SIGNATURE):
+        return spreadsheets.read_xls(data)
+    if not data.startswith(b"PK"):
+        return spreadsheets.read_html_tables(data)
+    if "content.xml" not in zipfile.ZipFile(io.BytesIO(data)).namelist():
+        return spreadsheets.read_xlsx(data)
+    package = OfficePackage(data, keeps_hidden=True)
+    return spreadsheets.read_ods(package, _Reader(package).cell_text)
 
 
 def paginate(text: str, printed_pages: Sequence[str]) -> list[str]:
@@ -87,44 +113,19 @@ def _search_key(text: str) -> str:
     return "".join(filter(str.isalnum, normalize("NFKC", text).casefold()))
 
 
-def _read_workbook(data: bytes) -> Iterator[str]:
-    import openpyxl
-
-    for sheet in openpyxl.load_workbook(io.BytesIO(data), read_only=True, data_only=True).worksheets:
-        if sheet.sheet_state == "visible":
-            sheet.reset_dimensions()  # some programs declare them wrongly
-            rows = (table_row(map(_format_cell, row[:MAX_COLUMNS])) for row in islice(sheet.rows, MAX_ROWS))
-            yield "\n".join(filter(None, rows))
-
-
-def _format_cell(cell: Any) -> str:
-    match value := cell.value:
-        case None:
-            return ""
-        case bool():
-            return str(value).upper()
-        case int() | float():
-            return f"{100 * value:.15g}%" if cell.number_format.endswith("%") else f"{value:.15g}"
-        case datetime.datetime():
-            return str(value).removesuffix(" 00:00:00")
-    return str(value)
-
-
 class _Reader:
     """Walks WordprocessingML, DrawingML and OpenDocument, whose text models differ mostly in names."""
 
     def __init__(self, package: OfficePackage) -> None:
         self._package = package
         self._is_odf = package.format.startswith("od")
-        self._counters: dict[object, Counter[int]] = {}  # by list and level
-        definitions = {attribute(item, "abstractNumId"): item for item in package.find_all("abstractNum")}
-        self._list_styles = {
-            **{attribute(style, "name"): style for style in package.find_all("list-style")},
-            **{
-                attribute(item, "numId"): definitions.get(attribute(item.find("{*}abstractNumId"), "val"))
-                for item in package.find_all("num")
-            },
-        }
+        self._labels = odf_labels(package) if self._is_odf else word_labels(package)
+        self._counters: dict[Element, Counter[int]] = {}  # by a slide's text box, and level
+
+    def cell_text(self, cell: Element) -> str:
+        """Return the paragraphs of a spreadsheet's cell, without its comments and drawings."""
+        paragraphs = (list(self._runs(paragraph, _Run(""), [])) for paragraph in cell.iterchildren("{*}p"))
+        return "\n".join(map(_join_runs, paragraphs)).strip()
 
     def read(self, root: Element) -> str:
         """Return the layout text of a slide or document. Code never continues into another text box."""
@@ -175,8 +176,10 @@ class _Reader:
         fonts = [run.font for run in runs if any(map(str.isalnum, run.text))]
         fonts = fonts or [run.font for run in runs if run.text.strip()]
         is_monospace = bool(fonts) and all(map(MONOSPACE_FONT.search, fonts))
-        if text.strip() and not is_monospace and (marker := self._list_marker(paragraph)):
-            text = f"{marker} {' '.join(text.split())}"
+        marker = self._list_marker(paragraph, has_text=bool(text.strip()))
+        if marker and not is_monospace and (text.strip() or marker != BULLET):
+            marker = _PART_LETTER.sub(r"\1)", marker)
+            text = " ".join((marker, *text.split()))
         else:
             twips = attribute(paragraph.find("{*}pPr/{*}ind"), "left")
             depth = int(attribute(paragraph.find("{*}pPr"), "lvl", "0"))
@@ -223,57 +226,28 @@ class _Reader:
         level = -1 if position.startswith(("sub", "-")) else int(not position.startswith(("0", "baseline")))
         return _Run("", font or inherited.font, level if position else inherited.level)
 
-    def _list_marker(self, paragraph: Element) -> str:
-        """Return "•", the item's number or letter, or "" outside a list."""
+    def _list_marker(self, paragraph: Element, *, has_text: bool) -> str:
+        """Return a list item's label, or "" outside a list."""
         parent = paragraph.getparent()
-        if self._package.format == "docx":
-            return self._word_list_marker(paragraph)
-        if local_name(parent) == "list-item" and paragraph is parent[0]:
-            *inner, outer = paragraph.iterancestors("{*}list")
-            name = attribute(outer, "style-name")
-            levels = self._list_styles.get(name)
-            level = levels[len(inner)] if levels is not None and len(inner) < len(levels) else None
-            continues = attribute(outer, "continue-numbering") == "true" or attribute(outer, "continue-list")
-            if parent is outer[0] and not continues:
-                self._counters.pop(name, None)
-            kind = attribute(level, "num-format")
-            return (
-                self._count(name, len(inner), kind in "aA", attribute(level, "start-value")) if kind else "•"
-            )
-        if (numbering := paragraph.find("{*}pPr/{*}buAutoNum")) is not None:
-            depth = int(numbering.getparent().get("lvl", "0"))
-            return self._count(parent, depth, "alpha" in numbering.get("type"), numbering.get("startAt", ""))
-        if self._is_odf or paragraph.find("{*}pPr/{*}buNone") is not None:
+        label = self._labels.get(parent if self._is_odf and paragraph is parent[0] else paragraph)
+        if label:
+            return label.text
+        if self._is_odf or not has_text or paragraph.find("{*}pPr/{*}buNone") is not None:
             return ""
+        if (numbering := paragraph.find("{*}pPr/{*}buAutoNum")) is not None:
+            return self._count_on_slide(parent, numbering)
         has_bullet = paragraph.find("{*}pPr/{*}buChar") is not None
-        return "•" if has_bullet or _placeholder_type(parent.getparent()) == "body" else ""
+        return BULLET if has_bullet or _placeholder_type(parent.getparent()) == "body" else ""
 
-    def _word_list_marker(self, paragraph: Element) -> str:
-        styles = self._package.styles(attribute(paragraph.find("{*}pPr/{*}pStyle"), "val"))
-        for owner in (paragraph, *styles):
-            if (numbering := owner.find("{*}pPr/{*}numPr")) is not None:
-                name, depth = (
-                    attribute(numbering.find("{*}" + tag), "val", "0") for tag in ("numId", "ilvl")
-                )
-                definition = self._list_styles.get(name)
-                for level in () if definition is None else definition.iterfind("{*}lvl"):
-                    kind, start = (attribute(level.find("{*}" + tag), "val") for tag in ("numFmt", "start"))
-                    if attribute(level, "ilvl") == depth and kind != "none":
-                        return (
-                            "•"
-                            if kind == "bullet"
-                            else self._count(name, int(depth), "Letter" in kind, start)
-                        )
-                break
-        return ""
-
-    def _count(self, key: object, depth: int, is_lettered: bool, start: str) -> str:
-        counter = self._counters.setdefault(key, Counter())
-        number = int(start or 1) + counter[depth]
+    def _count_on_slide(self, text_box: Element, numbering: Element) -> str:
+        depth = int(numbering.getparent().get("lvl", "0"))
+        counter = self._counters.setdefault(text_box, Counter())
+        number = int(numbering.get("startAt", "1")) + counter[depth]
         counter[depth] += 1
         for deeper in [level for level in counter if level > depth]:
             del counter[deeper]
-        return f"{chr(ord('a') + (number - 1) % 26)})" if is_lettered else f"{number}."
+        scheme = numbering.get("type")  # such as "romanLcPeriod"
+        return list_marker(_SLIDE_NUMBERS.get(scheme[:7], ""), number) + (")" if "Paren" in scheme else ".")
 
 
 def _character_run(element: Element) -> _Run:

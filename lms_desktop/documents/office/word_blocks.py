@@ -1,7 +1,6 @@
 """Reads a Word document as paragraphs and tables, with the list numbers that Word displays.
 
 Mammoth drops list numbers, equations and colours, and a test's answer key can depend on each of them.
-See ECMA-376 part 1, section 17.9, for numbering.
 """
 
 import io
@@ -10,30 +9,22 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from lms_desktop.documents.office.conversion import OfficeError
+from lms_desktop.documents.office.numbering import word_labels
 from lms_desktop.documents.office.odf_html import MAX_XML_BYTES
-from lms_desktop.documents.office.package import Element, OfficePackage, attribute, local_name
+from lms_desktop.documents.office.package import Element, OfficePackage, attribute, child_value, local_name
 from lms_desktop.documents.text.layout import MONOSPACE_FONT
 from lms_desktop.i18n import _
 from lms_desktop.text.html_blocks import Block, Span
 from lms_desktop.text.html_styles import colour_marks
-from lms_desktop.text.markdown import list_marker
 from lms_desktop.text.mathml_markup import UnsupportedFormulaError
 from lms_desktop.text.symbol_fonts import decode_symbols
 from lms_desktop.text.word_equations import equation_mathml
 
 _EMU_PER_PIXEL: Final = 9_525
-_LIST_LEVELS: Final = 9
 _OFF: Final = ("0", "false", "off", "none")
 _SWITCHES: Final = {"b": "b", "i": "i", "u": "u", "strike": "s"}
 _SCRIPTS: Final = {"superscript": "sup", "subscript": "sub"}
 _CHARACTERS: Final = {"tab": "\t", "ptab": "\t", "noBreakHyphen": "-"}
-_LIST_STYLES: Final = {"lowerLetter": "a", "upperLetter": "A", "lowerRoman": "i", "upperRoman": "I"}
-_LIST_ALPHABETS: Final = {
-    "russianLower": "абвгдежз",
-    "russianUpper": "АБВГДЕЖЗ",
-    "arabicAbjad": "أبجدهوزح",
-    "hindiVowels": "कखगघङचछज",
-}
 
 
 def read_word(data: bytes, add_image: Callable[[bytes], str | None]) -> tuple[list[Block], list[str]]:
@@ -62,80 +53,11 @@ def read_word(data: bytes, add_image: Callable[[bytes], str | None]) -> tuple[li
     return blocks, list(dict.fromkeys(reader.notes))
 
 
-def _value(element: Element | None, child: str, default: str = "") -> str:
-    return default if element is None else attribute(element.find("{*}" + child), "val", default)
-
-
-class _WordNumbering:
-    """Counts list items. Lists that share a definition continue each other, unless one overrides a start."""
-
-    def __init__(self, package: OfficePackage) -> None:
-        self._package = package
-        self._lists = {attribute(item, "numId"): item for item in package.find_all("num")}
-        self._definitions = {
-            attribute(item, "abstractNumId"): item for item in package.find_all("abstractNum")
-        }
-        self._counts: dict[str, dict[int, int]] = {}  # by definition and level
-        self._started: set[tuple[Element, int]] = set()
-
-    def next_label(self, paragraph: Element) -> str:
-        """Count a paragraph and return its label, indented by its level, or "" if it is not a list item."""
-        owners = (paragraph, *self._package.styles(_value(paragraph, "pPr/{*}pStyle")))
-        list_id = next(filter(None, (_value(owner, "pPr/{*}numPr/{*}numId") for owner in owners)), "0")
-        depth = int(next(filter(None, (_value(owner, "pPr/{*}numPr/{*}ilvl") for owner in owners)), "0"))
-        numbering = self._lists.get(list_id)
-        if numbering is None or depth not in range(_LIST_LEVELS):
-            return ""
-        level = self._level(numbering, depth)
-        counts = self._count(numbering, depth)
-        label = _value(level, "lvlText")[:100]
-        if _value(level, "numFmt") == "bullet":
-            label = "•"
-        for outer in range(depth + 1):
-            style = _value(self._level(numbering, outer), "numFmt")
-            label = label.replace(f"%{outer + 1}", _format_number(style, counts.get(outer, 1)))
-        if label.isalnum():
-            label += "."
-        return f"{'  ' * depth}{label} " if label else ""
-
-    def _count(self, numbering: Element, depth: int) -> dict[int, int]:
-        counts = self._counts.setdefault(_value(numbering, "abstractNumId"), {})
-        restart = _value(_at_level(numbering, "lvlOverride", depth), "startOverride")
-        if depth not in counts or (restart and (numbering, depth) not in self._started):
-            counts[depth] = int(restart or _value(self._level(numbering, depth), "start", "1"))
-        else:
-            counts[depth] += 1
-        self._started.add((numbering, depth))
-        for deeper in range(depth + 1, _LIST_LEVELS):
-            counts.pop(deeper, None)
-        return counts
-
-    def _level(self, numbering: Element, depth: int) -> Element | None:
-        override = _at_level(numbering, "lvl", depth)
-        definition = self._definitions.get(_value(numbering, "abstractNumId"))
-        if style := _value(definition, "numStyleLink"):
-            linked = (other for other in self._definitions.values() if _value(other, "styleLink") == style)
-            definition = next(linked, None)
-        return _at_level(definition, "lvl", depth) if override is None else override
-
-
-def _at_level(parent: Element | None, name: str, depth: int) -> Element | None:
-    children = () if parent is None else parent.iter("{*}" + name)
-    return next((child for child in children if attribute(child, "ilvl") == str(depth)), None)
-
-
-def _format_number(style: str, number: int) -> str:
-    alphabet = _LIST_ALPHABETS.get(style, "")
-    if 0 < number <= len(alphabet):
-        return alphabet[number - 1]
-    return "" if style == "none" else list_marker(_LIST_STYLES.get(style, ""), number)
-
-
 class _WordReader:
     def __init__(self, package: OfficePackage, add_image: Callable[[bytes], str | None]) -> None:
         self._package = package
         self._add_image = add_image
-        self._numbering = _WordNumbering(package)
+        self._labels = word_labels(package)
         self._text_boxes: list[Element] = []
         self.notes: list[str] = []
 
@@ -149,7 +71,7 @@ class _WordReader:
                 case "tr":
                     yield Block("tr", tuple(self.blocks(element)))
                 case "tc":
-                    columns = _value(element, "tcPr/{*}gridSpan")
+                    columns = child_value(element, "tcPr/{*}gridSpan")
                     attributes = (("colspan", columns),) if columns else ()
                     yield Block("td", tuple(self.blocks(element)), attributes=attributes)
                 case _:
@@ -157,9 +79,12 @@ class _WordReader:
 
     def _paragraph(self, paragraph: Element) -> Iterator[Block]:
         text_boxes = self._text_boxes = []
-        label = Span("text", self._numbering.next_label(paragraph))
-        styles = self._package.styles(_value(paragraph, "pPr/{*}pStyle"))
-        is_heading = any(_value(style, "name").lower().startswith(("heading", "title")) for style in styles)
+        item = self._labels.get(paragraph)
+        label = Span("text", f"{'  ' * item.depth}{item.text} " if item else "")
+        styles = self._package.styles(child_value(paragraph, "pPr/{*}pStyle"))
+        is_heading = any(
+            child_value(style, "name").lower().startswith(("heading", "title")) for style in styles
+        )
         yield Block("h2" if is_heading else "p", spans=(label, *self._spans(paragraph)))
         for text_box in text_boxes:
             yield from self.blocks(text_box)

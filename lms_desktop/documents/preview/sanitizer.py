@@ -30,6 +30,7 @@ from lms_desktop.text.html_policy import (
     allowed_attributes,
     is_displayed,
 )
+from lms_desktop.text.html_styles import apply_styles
 from lms_desktop.text.markdown import IMAGE_URL, TEX, content_to_html, markdown_to_html, read_tex
 from lms_desktop.text.svg import svg_data_url, svg_description
 
@@ -59,24 +60,27 @@ _DATA_URL: Final = re.compile(r";base64,[\w+/=]+")
 
 def render_message(text: str) -> RichText:
     """Render feedback, an answer or a quote. Decodes no images, so it may run in the app."""
-    return _Sanitizer(lambda _url: None, find_tex=False).run(markdown_to_html(text, is_message=True))
+    return _Sanitizer(lambda _url: None, is_file=False).run(markdown_to_html(text, is_message=True))
 
 
 def render_content(text: str) -> RichText:
     """Render a page, instructions or an announcement. Decodes no images, so it may run in the app."""
-    return _Sanitizer(lambda _url: None, find_tex=False).run(content_to_html(text))
+    return _Sanitizer(lambda _url: None, is_file=False).run(content_to_html(text))
 
 
 def render_markdown(text: str, decode_image: ImageDecoder) -> RichText:
     """Render a Markdown document, which may contain HTML."""
     limit = min(MAX_VISIBLE_CHARS + sum(map(len, _DATA_URL.findall(text))), MAX_SOURCE_CHARS)
-    content = _Sanitizer(decode_image, find_tex=False).run(markdown_to_html(text[:limit]))
+    content = _Sanitizer(decode_image, is_file=False).run(markdown_to_html(text[:limit]))
     return RichText(content.parts, content.is_truncated or len(text) > limit)
 
 
-def render_html(html: str, decode_image: ImageDecoder, *, find_tex: bool = True) -> RichText:
-    """Render an HTML document without its scripts, styles and hidden elements."""
-    return _Sanitizer(decode_image, find_tex=find_tex).run(html)
+def render_html(html: str, decode_image: ImageDecoder, *, is_file: bool = True) -> RichText:
+    """Render HTML without its scripts and hidden elements.
+
+    Unlike the HTML that we make, a file can have unmarked TeX, and styles that change its meaning.
+    """
+    return _Sanitizer(decode_image, is_file=is_file).run(html)
 
 
 def read_formula(element: Any) -> Formula | None:
@@ -92,15 +96,17 @@ def read_formula(element: Any) -> Formula | None:
 
 
 class _Sanitizer:
-    def __init__(self, decode_image: ImageDecoder, *, find_tex: bool) -> None:
+    def __init__(self, decode_image: ImageDecoder, *, is_file: bool) -> None:
         self._decode_image = decode_image
-        self._find_tex = find_tex
+        self._is_file = is_file
         self._embeds: list[Embed] = []
         self._chars_left = MAX_VISIBLE_CHARS
         self._elements_left = MAX_HTML_ELEMENTS
 
     def run(self, html: str) -> RichText:
         document = parse_html(label_roles(html))
+        if self._is_file:
+            apply_styles(document.root)
         output = self._element(document.root).strip()
         return RichText((Markup(output, tuple(self._embeds)),), self._is_full or document.is_cut)
 
@@ -180,7 +186,7 @@ class _Sanitizer:
         text = self._take(re.sub(r"[ \t\n]+", " ", text or ""))
         output = ""
         position = 0
-        for match in TEX.finditer(text) if self._find_tex and parent.tag != "code" else ():
+        for match in TEX.finditer(text) if self._is_file and parent.tag != "code" else ():
             if self._elements_left <= 0:
                 break
             self._elements_left -= 1

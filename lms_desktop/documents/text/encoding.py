@@ -7,6 +7,7 @@ from typing import Final
 from lms_desktop.text.prose import ANSWER_FILE_NAME
 
 _BINARY: Final = re.compile(rb"[\0-\x06\x0e-\x1a]")
+_DECLARED_ENCODING: Final = re.compile(rb"<meta[^>]+charset=[\"']?(?!iso-8859-1\b)([\w-]+)", re.IGNORECASE)
 
 
 def decode_file(name: str, data: bytes) -> str | None:
@@ -19,7 +20,7 @@ def decode_file(name: str, data: bytes) -> str | None:
 
 
 def decode_text(data: bytes) -> str | None:
-    """Decode UTF-16 with a BOM, UTF-8 or otherwise Windows-1252, with LF line endings. None means binary."""
+    """Decode UTF-16 with a BOM, UTF-8 or a legacy encoding, with LF line endings. None means binary."""
     if data.startswith((b"\xff\xfe", b"\xfe\xff")):
         text = data.decode("utf-16", "replace")
     elif _BINARY.search(data):
@@ -28,7 +29,15 @@ def decode_text(data: bytes) -> str | None:
         try:
             text = data.decode("utf-8-sig")
         except UnicodeDecodeError:
-            text = data.decode("cp1252", "replace")
+            text = _decode_legacy(data)
     for end in ("\r\n", "\r", "\u2028", "\u2029"):
         text = text.replace(end, "\n")
     return text
+
+
+def _decode_legacy(data: bytes) -> str:
+    """Use the encoding that an HTML file declares, or else Windows-1252."""
+    for name in _DECLARED_ENCODING.findall(data[:2_000]):
+        with contextlib.suppress(LookupError, ValueError):
+            return data.decode(name.decode())
+    return data.decode("cp1252", "replace")

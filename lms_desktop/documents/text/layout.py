@@ -17,7 +17,7 @@ CODE_MARK: Final = "\x1e"
 CELL_MARK: Final = "\x1f"
 TIME_MARK: Final = "\x1d"
 OUTPUT_MARK: Final = "\x1c"
-LAYOUT_VERSION: Final = 6
+LAYOUT_VERSION: Final = 7
 """The version of text extraction.
 
 Increase it whenever the same file would give a different text, so that every computer extracts its courses

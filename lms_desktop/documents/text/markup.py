@@ -26,6 +26,7 @@ from lms_desktop.text.html_policy import (
     is_displayed,
     is_hidden_element,
 )
+from lms_desktop.text.html_styles import apply_styles, read_count
 from lms_desktop.text.markdown import content_to_html, list_marker, markdown_to_html
 from lms_desktop.text.mathml import split_scripts
 from lms_desktop.text.subtitles import Cue, is_subtitle, parse_cues
@@ -42,7 +43,9 @@ def read_text_document(name: str, text: str) -> str:
         case FileType.MARKDOWN:
             return read_markdown(text)
         case FileType.HTML:
-            return _read_html(text)
+            root = parse_html(text).root
+            apply_styles(root)
+            return read_visible(root)
         case FileType.NOTEBOOK:
             return "\n\n".join(_read_notebook(json.loads(text)))
         case FileType.TABLE:
@@ -144,7 +147,11 @@ def is_hidden(element: Any) -> bool:
 
 
 def _read_html(html: str) -> str:
-    root = parse_html(html).root
+    return read_visible(parse_html(html).root)
+
+
+def read_visible(root: Any) -> str:
+    """Return the layout text of an HTML element, after removing the descendants that are not displayed."""
     mark_blocks(root)
     for element in list(root.iterdescendants("*")):
         if element.tag in MEDIA_TAGS or not is_displayed(element.tag, element.attrib):
@@ -223,10 +230,10 @@ def _read_preformatted(element: Any) -> str:
 
 def _set_markers(list_element: Any) -> None:
     """Give each item its number, letter or bullet, as the attribute "marker"."""
-    start = list_element.get("start", "")[:9]
-    first = int(start) if start.isdecimal() else 1
+    first = read_count(list_element.get("start", ""), 1)
     suffix = ")" if list_element.get("data-suffix") == ")" else "."
-    for number, item in enumerate(list_element.iterchildren("li"), first):
+    items = (item for item in list_element.iter("li") if next(item.iterancestors("ol", "ul")) is list_element)
+    for number, item in enumerate(items, first):
         marker = list_marker(list_element.get("type", "1"), number) + suffix
         item.set("marker", marker if list_element.tag == "ol" else "•")
 

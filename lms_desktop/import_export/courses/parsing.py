@@ -48,10 +48,8 @@ def read_xml(package: Package, name: str) -> Element:
 def read_text(package: Package, name: str) -> str:
     """Decode a file as UTF-8, or else in the encoding that it declares. Raises `CourseFileError`."""
     data = package.read(name)
-    declared = re.findall(rb"<meta[^>]+charset=[\"']?(?!iso-8859-1\b)([\w-]+)", data[:2_000], re.IGNORECASE)
-    for encoding in (b"utf-8-sig", *declared):
-        with suppress(LookupError, ValueError):
-            return data.decode(encoding.decode())
+    with suppress(UnicodeDecodeError):
+        return data.decode("utf-8-sig")
     if (text := decode_text(data)) is None:
         raise CourseFileError(_("The file cannot be read."), location=name)
     return text

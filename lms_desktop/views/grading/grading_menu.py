@@ -150,7 +150,7 @@ class GradingMenu:
             choose_file(
                 page,
                 _("Import grades"),
-                _("Spreadsheets (*.csv *.tsv *.txt *.xlsx)"),
+                _("Spreadsheets (*.csv *.tsv *.txt *.xlsx *.xls *.ods *.html *.htm)"),
                 lambda path: GradeImportDialog(
                     page, page.context, grading_list.row.assignment, path, page.refresh
                 ).open(),

@@ -52,7 +52,7 @@ def render_guide(path: str) -> RichText:
             link.set("href", "#" + quote(f"{target}#{url.fragment}"))
     for image in root.iter("img"):
         image.set("src", _resolve(path, image.get("src")))
-    return render_html(html.tostring(root, encoding="unicode"), lambda _url: None, find_tex=False)
+    return render_html(html.tostring(root, encoding="unicode"), lambda _url: None, is_file=False)
 
 
 def list_sections(path: str) -> list[GuideSection]:

@@ -39,6 +39,7 @@ from lms_desktop.client.people.roster.groups import (
     summarize_group_reviews,
 )
 from lms_desktop.client.people.roster.matching import UsernameSource
+from lms_desktop.client.people.roster.name_columns import ignored_columns, suggest_columns
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.import_export.report import ImportRow, ImportStatus
@@ -86,6 +87,7 @@ USERNAME_NOTES = {
 UNCERTAIN_TAB = 2
 SPREADSHEET_TAB = 3
 FIELDS_PER_ROW = 4
+IGNORED_COLUMNS_SHOWN = 8  # The Spreadsheet tab marks all of them.
 PREVIEW_DELAY_S = 0.15  # coalesces keystrokes
 
 
@@ -111,7 +113,8 @@ def _field_grid(fields: Sequence[QWidget]) -> QGridLayout:
 
 def choose_roster_file(parent: QWidget, on_chosen: Callable[[Path], None]) -> None:
     """Ask for a file in any supported roster format."""
-    choose_file(parent, _("Choose a roster"), _("Rosters (*.csv *.tsv *.txt *.xlsx *.zip)"), on_chosen)
+    types = _("Rosters (*.csv *.tsv *.txt *.xlsx *.xls *.ods *.html *.htm *.zip)")
+    choose_file(parent, _("Choose a roster"), types, on_chosen)
 
 
 class ImportRosterDialog(Dialog):
@@ -276,7 +279,7 @@ class ImportRosterDialog(Dialog):
         table = self._source.sheet
         if table.roles is not None:
             return {RosterField(role): columns for role, columns in table.roles.items()}
-        mapping = suggest_mapping(table.headings, self._context.preferences.roster_headings)
+        mapping = suggest_columns(table, self._context.preferences.roster_headings)
         return {RosterField.NAME: (0,)} if not mapping and len(table.headings) == 1 else mapping
 
     def _reveal_mapping(self) -> None:
@@ -287,10 +290,10 @@ class ImportRosterDialog(Dialog):
         table = self._source.sheet
         if not table.has_headings:
             return _("No headings were recognised, so the first row is read as a person.")
-        used = {index for columns in self._mapping().values() for index in columns}
-        ignored = [heading for index, heading in enumerate(table.headings) if heading and index not in used]
+        ignored = [table.column_title(column) for column in ignored_columns(table, self._mapping())]
         if ignored:
-            return _("Columns that are not imported: {names}.").format(names=summarize_names(ignored))
+            names = summarize_names(ignored, shown=IGNORED_COLUMNS_SHOWN)
+            return _("Columns that are not imported: {names}.").format(names=names)
         return _("All columns are imported.")
 
     def _show_columns(self) -> None:
@@ -348,11 +351,16 @@ class ImportRosterDialog(Dialog):
 
     def _warnings(self, plan: RosterPlan) -> Iterator[str]:
         yield from plan.warnings
-        if self._source.sheet.above:
+        table = self._source.sheet
+        declared = suggest_mapping(table.headings, self._context.preferences.roster_headings)
+        if table.has_headings and table.roles is None and self._mapping() != declared:
+            text = _("Some headings in row {line} are not known. Check the names that were found below them.")
+            yield text.format(line=table.heading_lines[0])
+        if table.above:
             yield _("If the file has no headings, clear that row's Heading box under Spreadsheet.")
         if plan.unchecked_erasure and not plan.options.erasures_checked:
             yield _("New people are skipped until you confirm below that no roster lists an erased person.")
-        if self._source.sheet.is_encoding_uncertain:
+        if table.is_encoding_uncertain:
             yield _("If the names look wrong, choose another encoding or save the file as “CSV UTF-8”.")
         if any(new.username_source is UsernameSource.SERIAL_NUMBER for new in plan.new):
             yield _(

@@ -10,7 +10,8 @@ import msgspec
 from PySide6.QtCore import QPoint, Signal
 from PySide6.QtWidgets import QMenu, QWidget
 
-from lms_desktop.client.tables.sheet import ColumnRoles, NumberedRow, Sheet, join_cells
+from lms_desktop.client.tables.sheet import ColumnRoles, Sheet, join_cells
+from lms_desktop.documents.office.conversion import NumberedRow
 from lms_desktop.i18n import _, pgettext
 from lms_desktop.views.widgets.common import (
     button,

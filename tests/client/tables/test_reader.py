@@ -73,7 +73,7 @@ def test_only_headings_are_repeated_across_merged_columns(tmp_path: Path) -> Non
         (0.85, "0%", "85%"),
         (85, '0"%"', "85"),
         (7.300000000000001, "General", "7.3"),
-        (7, "d-mmm", "1900-01-07 00:00:00"),
+        (7, "d-mmm", "1900-01-07"),
     ],
 )
 def test_numbers_keep_their_meaning(value: float, number_format: str, text: str) -> None:

@@ -39,7 +39,7 @@ _HEADINGS = {
         "(legal|preferred|student)?(first|given|fore)names? first othernames? prenom vorname"
     ),
     RosterField.LAST_NAME: ("(legal|preferred|student)?(last|family|sur)name last nom nomdefamille nachname"),
-    RosterField.USERNAME: "username login loginid sisloginid user identifiant benutzername",
+    RosterField.USERNAME: "username login loginid sisloginid samaccountname user identifiant benutzername",
     RosterField.EMAIL: "email emailaddress mail courriel adresseemail",
     RosterField.ID: (
         "sourcedid uuid sisuserid sisid userid (student|pupil|learner)(id|number|no|code|idnumber) "
@@ -116,7 +116,7 @@ def _unstack(heading: str) -> str:
 
 
 def _recognise(headings: Sequence[str]) -> ColumnMapping:
-    """Recognise common headings, including those of OneRoster, Moodle, Canvas and Kolibri."""
+    """Recognise common headings, such as those of OneRoster, Moodle, Canvas, Kolibri and Active Directory."""
     # Canvas heads each grade column with "Assignment name (123)".
     labels = ["" if re.search(r"\(\d+\)$", heading) else normalize_label(heading) for heading in headings]
     labels = [re.sub("[.:°'’]", "", fold_name(label)).replace("#", "no") for label in labels]

@@ -20,6 +20,7 @@ from lms_desktop.client.people.roster.matching import (
     UsernameSource,
     identifier_hash,
 )
+from lms_desktop.client.people.roster.name_columns import warn_of_partial_names
 from lms_desktop.client.people.roster.rows import RosterEntry, read_entries, read_entries_above
 from lms_desktop.client.people.roster.year_classes import YearClasses
 from lms_desktop.i18n import _
@@ -224,6 +225,7 @@ def plan_import(
     if year.has_started:
         plan.replaced_classes = _find_replaced_classes(plan, entries, year.cohorts, accounts)
     plan.warnings = list(_find_warnings(table, plan.new, has_classes=bool(covered)))
+    plan.warnings += warn_of_partial_names(table, mapping)
     plan.warnings += _warn_of_namesakes(matcher, entries, matches)
     return plan
 

@@ -1,4 +1,4 @@
-"""Read a roster's tables from a CSV file, an Excel workbook or a OneRoster 1.1 or 1.2 ZIP file."""
+"""Read a roster's tables from a CSV file, a workbook, a web page or a OneRoster 1.1 or 1.2 ZIP file."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -12,6 +12,7 @@ from lms_desktop.client.people.roster.columns import (
     normalize_label,
     suggest_mapping,
 )
+from lms_desktop.client.people.roster.name_columns import suggest_headings
 from lms_desktop.client.people.roster.oneroster import DateRange, OneRosterExport
 from lms_desktop.client.people.roster.vocabulary import ROLES, STATUSES
 from lms_desktop.client.tables.reader import (
@@ -22,7 +23,8 @@ from lms_desktop.client.tables.reader import (
     open_zip,
     read_sheets,
 )
-from lms_desktop.client.tables.sheet import HEADING_SEARCH_ROWS, NumberedRow, Sheet
+from lms_desktop.client.tables.sheet import HEADING_SEARCH_ROWS, Sheet
+from lms_desktop.documents.office.conversion import NumberedRow
 from lms_desktop.i18n import _
 from lms_desktop.school.years import SchoolYear
 from lms_desktop.text.csv_table import CsvFormatError
@@ -51,7 +53,9 @@ def read_tables(path: Path, script: str = "") -> tuple[RosterTable, ...]:
         InvalidFileError: The file is unreadable, empty, too large or in another format.
     """
     with open_table_file(path) as data:
-        tables = _read_oneroster(data) or list(map(as_roster, read_sheets(path.name, data, script)))
+        tables = _read_oneroster(data) or [
+            suggest_headings(as_roster(sheet)) for sheet in read_sheets(path.name, data, script)
+        ]
         if not any(table.rows for table in tables):
             raise CsvFormatError(_("The roster is empty. It needs one row for each person."))
     if tables[0].is_encoding_uncertain:
@@ -82,7 +86,7 @@ def _read_oneroster(data: bytes) -> list[RosterTable]:
     if not data.startswith(ZIP_SIGNATURE):
         return []
     with open_zip(data) as archive:
-        if "[Content_Types].xml" in archive.namelist():
+        if {"[Content_Types].xml", "content.xml"}.intersection(archive.namelist()):
             return []
         export = OneRosterExport(archive, MAX_UNPACKED_BYTES)
         return [

@@ -18,10 +18,11 @@ from lms_desktop.client.files.csv_export import save_csv
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.people import people
 from lms_desktop.client.people.access import needs_invitation
-from lms_desktop.client.people.roster.columns import RosterField, suggest_mapping
+from lms_desktop.client.people.roster.columns import RosterField
 from lms_desktop.client.people.roster.comparison import Leaver, RosterOptions, RosterPlan, plan_import
 from lms_desktop.client.people.roster.files import RosterTable, read_tables, recall_headings, select_year
 from lms_desktop.client.people.roster.groups import GroupReview, list_group_reviews
+from lms_desktop.client.people.roster.name_columns import suggest_columns
 from lms_desktop.client.people.roster.year_classes import YearClasses, load_year_classes
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
@@ -94,7 +95,7 @@ async def preview_students(
     """
     table = (await open_roster(path, session.school_locale.script))[0]
     table = recall_headings(table, remembered or {})
-    mapping = {**suggest_mapping(table.headings, remembered), RosterField.CLASSES: ()}
+    mapping = {**suggest_columns(table, remembered or {}), RosterField.CLASSES: ()}
     options = RosterOptions(Role.STUDENT, mapping, erasures_checked=True)
     return await preview_table(session, table, options)
 

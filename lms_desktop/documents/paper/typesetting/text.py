@@ -255,7 +255,7 @@ def print_font(size: int) -> QFont:
 
 
 def _parse(text: str) -> tuple[Markup, bool]:
-    content = render_html(item_html(text), lambda _url: None, find_tex=False)
+    content = render_html(item_html(text), lambda _url: None, is_file=False)
     markup = content.parts[0]
     assert isinstance(markup, Markup)
     return markup, content.is_truncated

@@ -56,4 +56,4 @@ def _name_blanks(text: str) -> str:
 
 
 def _render(text: str) -> RichText:
-    return render_html(item_html(text), lambda _url: None, find_tex=False)
+    return render_html(item_html(text), lambda _url: None, is_file=False)

@@ -1,0 +1,290 @@
+"""Reads the cells of .xlsx, .xls and .ods workbooks and of HTML tables. See `reader.read_worksheets`.
+
+A number gives its stored value, not its rounded text, and a formula gives its saved result.
+
+`openpyxl.load_workbook` refuses a file for one style that it does not expect, and its streaming mode hides
+merged cells. We therefore use its parts directly, and take only the number formats from the styles.
+"""
+
+import io
+import re
+import zipfile
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from itertools import groupby
+from typing import IO, Any, Final
+
+import xlrd
+from lxml import etree
+from openpyxl.reader.excel import ExcelReader
+from openpyxl.styles.numbers import BUILTIN_FORMATS, is_date_format
+from openpyxl.utils.cell import column_index_from_string
+from openpyxl.utils.datetime import MAC_EPOCH, WINDOWS_EPOCH, from_excel
+from openpyxl.worksheet._reader import FORMULA_TAG, WorkSheetParser
+
+from lms_desktop.documents.office.conversion import MergedRange, NumberedRow, OfficeError, Worksheet
+from lms_desktop.documents.office.package import (
+    Element,
+    OfficePackage,
+    attribute,
+    column_spans,
+    is_encrypted_ooxml,
+)
+from lms_desktop.documents.text.encoding import decode_text
+from lms_desktop.documents.text.layout import without_code_marks
+from lms_desktop.documents.text.markup import read_visible
+from lms_desktop.text.html_parser import parse_html
+from lms_desktop.text.html_styles import apply_styles, read_count
+
+MAX_ROWS: Final = 20_000  # per sheet
+MAX_COLUMNS: Final = 200
+_COLUMN_FORMULA: Final = re.compile(r"[(,;](?P<column>[A-Z]{1,3})\d+:(?P=column)(?P<last>\d+)[,;)]")
+
+_Cell = tuple[int, int, str]
+"""A 1-based line, a zero-based column and the text."""
+
+
+def _gather_rows(cells: Iterable[_Cell]) -> tuple[NumberedRow, ...]:
+    texts: dict[int, dict[int, str]] = {}
+    for line, column, text in cells:
+        if line not in texts and len(texts) == MAX_ROWS:
+            break
+        if text and column < MAX_COLUMNS:
+            texts.setdefault(line, {})[column] = text
+    columns = range(max(map(max, texts.values()), default=-1) + 1)
+    return tuple((line, [texts[line].get(column, "") for column in columns]) for line in sorted(texts))
+
+
+class _ColumnSummaries:
+    """Finds the `summary_lines` of a `Worksheet`."""
+
+    def __init__(self) -> None:
+        self._last_summarised: dict[int, int] = {}
+
+    def add(self, line: int, column: int, formula: str) -> None:
+        match = _COLUMN_FORMULA.search(re.sub(r"[$.\[\]]", "", formula))  # OpenDocument writes [.C2:.C30]
+        # A formula in the first column numbers the rows.
+        if match and column > 0 and column_index_from_string(match["column"]) == column + 1:
+            self._last_summarised[line] = int(match["last"])
+
+    @property
+    def lines(self) -> frozenset[int]:
+        """The rows with such a formula, unless they count each other, as in a running total."""
+        lines = frozenset(self._last_summarised)
+        return lines if lines.isdisjoint(self._last_summarised.values()) else frozenset()
+
+
+class _SheetParser(WorkSheetParser):  # type: ignore[misc]
+    """Ignores formatting, and notes the rows that summarise a column."""
+
+    def __init__(self, source: IO[bytes], reader: Any, formats: Mapping[int, str]) -> None:
+        dates = {style for style, code in formats.items() if is_date_format(code)}
+        super().__init__(
+            source, reader.shared_strings, data_only=True, epoch=reader.wb.epoch, date_formats=dates
+        )
+        self.summaries = _ColumnSummaries()
+
+    def parse_formatting(self, element: Any) -> None:
+        pass
+
+    def parse_extensions(self, element: Any) -> None:
+        pass
+
+    def parse_cell(self, element: Any) -> Any:
+        cell = super().parse_cell(element)
+        if formula := element.findtext(FORMULA_TAG):
+            self.summaries.add(cell["row"], cell["column"] - 1, formula)
+        return cell
+
+
+def read_xlsx(data: bytes) -> list[Worksheet]:
+    """Read an Excel workbook (ECMA-376)."""
+    reader = ExcelReader(io.BytesIO(data), read_only=True, data_only=True, keep_links=False)
+    with reader.archive as archive:
+        reader.read_manifest()
+        reader.read_strings()
+        reader.read_workbook()
+        formats = _read_number_formats(archive)
+        sheets = []
+        for entry, relation in reader.parser.find_sheets():
+            if entry.state == "visible" and relation.Type.endswith("/worksheet"):
+                with archive.open(relation.target) as source:
+                    sheets.append(_read_sheet(entry.name, _SheetParser(source, reader, formats), formats))
+        return sheets
+
+
+def _read_number_formats(archive: zipfile.ZipFile) -> dict[int, str]:
+    """Return the number format of each cell style, as far as the styles can be read."""
+    parser = etree.XMLParser(resolve_entities=False, recover=True)
+    try:
+        root = etree.fromstring(archive.read("xl/styles.xml"), parser)
+    except (KeyError, etree.XMLSyntaxError):
+        return {}
+    if root is None:
+        return {}
+    codes = {str(number): code for number, code in BUILTIN_FORMATS.items()}
+    for custom in root.iterfind("{*}numFmts/{*}numFmt"):
+        codes[custom.get("numFmtId")] = custom.get("formatCode", "")
+    styles = root.iterfind("{*}cellXfs/{*}xf")
+    return {index: codes.get(style.get("numFmtId"), "") for index, style in enumerate(styles)}
+
+
+def _read_sheet(title: str, parser: _SheetParser, formats: Mapping[int, str]) -> Worksheet:
+    rows = _gather_rows(
+        (line, cell["column"] - 1, _cell_text(cell["value"], formats.get(cell["style_id"], "")))
+        for line, cells in parser.parse()
+        for cell in cells
+    )
+    merged = tuple(
+        MergedRange(area.min_row, area.max_row, area.min_col - 1, area.max_col - 1)
+        for area in (parser.merged_cells.mergeCell if parser.merged_cells else ())
+    )
+    return Worksheet(title, rows, merged, parser.summaries.lines)
+
+
+def _cell_text(value: Any, number_format: str) -> str:
+    if isinstance(value, bool):
+        return str(value).upper()
+    if type(value) not in (int, float):
+        return "" if value is None else str(value).strip().removesuffix(" 00:00:00")
+    if _is_percentage(number_format):
+        return f"{value * 100:.15g}%"  # 85% must not become 0.85 points.
+    if value == int(value):
+        width = len(number_format) if re.fullmatch("0+", number_format) else 0
+        return str(int(value)).zfill(width)
+    return f"{value:.15g}"  # Excel's precision, which hides binary rounding errors
+
+
+def _is_percentage(number_format: str) -> bool:
+    return "%" in re.sub(r'"[^"]*"|\\.', "", number_format)
+
+
+def simplify_percentages(package: OfficePackage) -> None:
+    """Reduce percentage formats to their decimals, because office2pdf shows 85% as 0.9% under "0.0%_)"."""
+    for element in package.find_all("numFmt"):
+        if _is_percentage(code := element.get("formatCode", "")):
+            decimals = re.search(r"\.0+", code)
+            element.set("formatCode", f"0{decimals[0]}%" if decimals else "0%")
+
+
+def read_xls(data: bytes) -> list[Worksheet]:
+    """Read an Excel 97 workbook. xlrd does not give its formulas, so no row is known to be a summary."""
+    try:
+        # Excel ignores the overlapping sectors that PHP libraries write, and school systems use those.
+        book = xlrd.open_workbook(
+            file_contents=data, formatting_info=True, ignore_workbook_corruption=True, logfile=io.StringIO()
+        )
+    except Exception as error:  # xlrd raises many types, and has none for a password.
+        has_password = is_encrypted_ooxml(data) or "encrypted" in str(error)
+        raise OfficeError("password" if has_password else "damaged") from error
+    return [_read_xls_sheet(sheet) for sheet in book.sheets() if sheet.visibility == 0]
+
+
+def _read_xls_sheet(sheet: Any) -> Worksheet:
+    rows = _gather_rows(
+        (line, column, _xls_text(cell, sheet.book))
+        for line, cells in enumerate(sheet.get_rows(), 1)
+        for column, cell in enumerate(cells)
+    )
+    merged = (MergedRange(top + 1, end, left, right - 1) for top, end, left, right in sheet.merged_cells)
+    return Worksheet(sheet.name, rows, tuple(merged))
+
+
+def _xls_text(cell: Any, book: Any) -> str:
+    match cell.ctype:
+        case xlrd.XL_CELL_NUMBER:
+            number_format = book.format_map.get(book.xf_list[cell.xf_index].format_key)
+            return _cell_text(cell.value, getattr(number_format, "format_str", "") or "")
+        case xlrd.XL_CELL_DATE:
+            try:
+                return _cell_text(from_excel(cell.value, MAC_EPOCH if book.datemode else WINDOWS_EPOCH), "")
+            except OverflowError:
+                return "#VALUE!"  # as openpyxl does
+        case xlrd.XL_CELL_BOOLEAN:
+            return _cell_text(bool(cell.value), "")
+        case xlrd.XL_CELL_ERROR:
+            return str(xlrd.error_text_from_code[cell.value])
+    return _cell_text(cell.value, "")
+
+
+def read_ods(package: OfficePackage, read_text: Callable[[Element], str]) -> list[Worksheet]:
+    """Read an OpenDocument spreadsheet. `read_text` returns the displayed text of a cell."""
+    tables = package.main.iterchildren("{*}table")
+    visible = (table for table in tables if package.odf_property(table, "display") != "false")
+    return [_read_ods_sheet(table, read_text) for table in visible]
+
+
+def _read_ods_sheet(table: Element, read_text: Callable[[Element], str]) -> Worksheet:
+    merged = []
+    summaries = _ColumnSummaries()
+
+    def read_cells() -> Iterator[_Cell]:
+        lines = range(1, 1)
+        for row in table.iter("{*}table-row"):
+            lines = range(lines.stop, lines.stop + int(attribute(row, "number-rows-repeated", "1")))
+            texts: dict[int, str] = {}
+            for columns, cell in column_spans(row):
+                # A cell keeps its content when it is merged into another, but that is not displayed.
+                if cell.tag.endswith("}table-cell") and (text := _ods_text(cell, read_text(cell))):
+                    texts |= dict.fromkeys(columns[:MAX_COLUMNS], text)
+                    summaries.add(lines.start, columns.start, attribute(cell, "formula"))
+                    height = int(attribute(cell, "number-rows-spanned", "1"))
+                    width = int(attribute(cell, "number-columns-spanned", "1"))
+                    merged.extend(_merge(lines.start, columns.start, height, width))
+            for line in lines if texts else ():  # a million blank rows are one element
+                yield from ((line, column, text) for column, text in texts.items())
+
+    rows = _gather_rows(read_cells())
+    return Worksheet(attribute(table, "name"), rows, tuple(merged), summaries.lines)
+
+
+def _ods_text(cell: Element, shown: str) -> str:
+    if shown.startswith(("#", "Err:")):  # An error can have the stored value 0.
+        return shown
+    match attribute(cell, "value-type"):
+        case "percentage":
+            return _cell_text(float(attribute(cell, "value")), "%")
+        case "float":
+            has_leading_zeros = shown.isdecimal() and shown.startswith("0")
+            return _cell_text(float(attribute(cell, "value")), "0" * len(shown) if has_leading_zeros else "")
+        case "date":
+            return _cell_text(attribute(cell, "date-value").replace("T", " "), "")
+        case "boolean":
+            return attribute(cell, "boolean-value").upper()
+    return shown or attribute(cell, "string-value")
+
+
+def _merge(line: int, column: int, height: int, width: int) -> list[MergedRange]:
+    return [MergedRange(line, line + height - 1, column, column + width - 1)] if height * width > 1 else []
+
+
+def read_html_tables(data: bytes) -> list[Worksheet]:
+    """Read the untitled tables of a web page, longest first, because the others often lay out the page."""
+    # libxml2 nests a cell in the previous one if that has an unclosed tag. It ignores needless end tags.
+    html = re.sub(r"(?i)(?=<t[dh][\s>])", "</td></th>", decode_text(data) or "")
+    document = parse_html(re.sub(r"(?i)(?=<tr[\s>])", "</td></th></tr>", html))
+    tables = list(document.root.iter("table"))
+    if document.is_cut or not document.root.xpath("//table//td"):
+        raise OfficeError("damaged")
+    apply_styles(document.root)
+    for table in document.root.xpath("//table//table"):
+        table.drop_tree()
+    return sorted(map(_read_html_table, tables), key=lambda sheet: -len(sheet.rows))
+
+
+def _read_html_table(table: Element) -> Worksheet:
+    cells = []
+    merged = []
+    next_free_line: dict[int, int] = {}  # by column
+    # Browsers make a row of any cells that are not in one.
+    rows = groupby(table.iter("tr", "td", "th"), lambda part: part.xpath("ancestor-or-self::tr[1]"))
+    for line, (_row, parts) in enumerate(rows, 1):
+        column = 0
+        for cell in [part for part in parts if part.tag != "tr"]:
+            while next_free_line.get(column, 0) > line:
+                column += 1
+            height = read_count(cell.get("rowspan", ""), 1) or 1
+            width = min(read_count(cell.get("colspan", ""), 1) or 1, MAX_COLUMNS)
+            next_free_line |= dict.fromkeys(range(column, column + width), line + height)
+            cells.append((line, column, without_code_marks(read_visible(cell)).strip()))
+            merged += _merge(line, column, height, width)
+    return Worksheet("", _gather_rows(cells), tuple(merged))
