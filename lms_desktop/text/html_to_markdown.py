@@ -24,6 +24,7 @@ from lms_desktop.text.markdown import (
     image_markdown,
     list_marker,
 )
+from lms_desktop.text.stray_brackets import escape_stray_brackets
 from lms_desktop.text.symbol_fonts import PRIVATE_USE
 from lms_desktop.text.word_equations import replace_word_equations
 
@@ -82,7 +83,8 @@ def html_to_markdown(
     """
     reader = HtmlReader(image, link)
     html = _keep_one_language(html, language or current_language(), reader.notes)
-    markdown = write_blocks(reader.read(_mark_formulas(replace_word_equations(html)), prepare))
+    html = escape_stray_brackets(_mark_formulas(replace_word_equations(html)))
+    markdown = write_blocks(reader.read(html, prepare))
     return Conversion(markdown, (*_note_private_characters(markdown), *dict.fromkeys(reader.notes)))
 
 

@@ -71,7 +71,7 @@ def _equations(source: str) -> str:
     root = etree.fromstring(f'<root xmlns:m="m">{source}</root>'.encode(errors="replace"))
     display = "" if root.find("{m}oMathPara") is None else "block"
     equations = [node("math", _content(equation), display=display) for equation in root.iter("{m}oMath")]
-    if not equations:
+    if not equations or root.find(".//{m}r") is None:  # An equation without a run would be invisible.
         raise UnsupportedFormulaError
     return "<br>".join(equations)
 

@@ -16,6 +16,7 @@ from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.import_export.questions.html_text import FileFinder, TextImporter
+from lms_desktop.import_export.questions.missing_words import check_missing_words
 from lms_desktop.import_export.questions.student_check import check_student_view, letter_options
 from lms_desktop.import_export.report import ImportStatus
 from lms_desktop.wire import encode
@@ -94,6 +95,7 @@ def convert_item(
         )
         item.validate()
         texts.notes += check_student_view(item)
+        texts.notes += check_missing_words((texts.converted, texts.expected), item)
     except InvalidItemError as error:
         return ConvertedItem(source, None, (str(error),))
     except (ValueError, LookupError, ArithmeticError, TypeError, AttributeError, RecursionError):

@@ -12,7 +12,6 @@ from typing import Final
 from msgspec.structs import replace
 
 from lms_desktop.assessment.items import AnyBody, QuizItem
-from lms_desktop.assessment.text import literal_text
 from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError, WeightedAnswer
 from lms_desktop.assessment.types.blanks import Blank, FillInBlanks, blank_marker
 from lms_desktop.assessment.types.essay import Essay
@@ -91,7 +90,7 @@ def _read_question(source: str, category: str, texts: TextImporter) -> QuizItem:
     text, body = parser.question(source)
     if isinstance(body, TextOnly):
         texts.notes.append(_("It has no answers in braces, so it became a text-only item."))
-    return QuizItem(parser.text(text) or literal_text(name), body, 100, name, category, parser.feedback)
+    return QuizItem(texts.or_title(parser.text(text), name), body, 100, name, category, parser.feedback)
 
 
 class _GiftParser:

@@ -12,7 +12,6 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.items import MARKED_TYPES, AnyBody, PracticeHint, QuizItem
 from lms_desktop.assessment.numbers import parse_quantity
-from lms_desktop.assessment.text import literal_text
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer, require_correct_answer
 from lms_desktop.assessment.types.blanks import Blank, FillInBlanks, blank_marker
 from lms_desktop.assessment.types.essay import Essay
@@ -102,16 +101,17 @@ class _MoodleParser:
             body = self._body(kind)
         if image := child_text(question, "image_base64"):
             source += f'<p><img src="data:;base64,{image}"></p>'
-        general, correct, partly, incorrect = (
-            self._text(question.find(f"{name}feedback"))
-            for name in ("general", "correct", "partiallycorrect", "incorrect")
+        general, correct, incorrect = (
+            self._text(question.find(f"{name}feedback")) for name in ("general", "correct", "incorrect")
         )
-        if partly not in ("", incorrect) and isinstance(body, MultipleChoice | Matching | FillInBlanks):
+        partly = _source(question.find("partiallycorrectfeedback"))
+        is_distinct = partly not in ("", _source(question.find("incorrectfeedback")))
+        if is_distinct and isinstance(body, MultipleChoice | Matching | FillInBlanks):
             self._texts.notes.append(_("Partly correct answers get the feedback for incorrect ones."))
         if _source(question.find("responsetemplate")):
             self._texts.notes.append(_("The answer template was left out."))
         name = child_text(question, "name/text")
-        text = self._text(self._stem, source) or literal_text(name)
+        text = self._texts.or_title(self._text(self._stem, source), name)
         hundredths = to_hundredths(points, self._texts)
         hints = self._hints(body)
         return QuizItem(text, body, hundredths, name, "", general, correct, incorrect, hints=hints)

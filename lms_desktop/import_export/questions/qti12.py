@@ -15,7 +15,6 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.items import AnyBody, QuizItem
 from lms_desktop.assessment.numbers import LEADING_NAME, last_place, parse_quantity
-from lms_desktop.assessment.text import literal_text
 from lms_desktop.assessment.types.base import require_correct_answer
 from lms_desktop.assessment.types.blanks import blank_marker
 from lms_desktop.assessment.types.categorisation import Categorisation, Category
@@ -83,6 +82,11 @@ _NAMED_BLANKS: Final = (
     *("fill_in_multiple_blanks_question", "multiple_dropdowns_question"),  # Canvas
     *("Fill in the Blank Plus", "Jumbled Sentence"),  # Blackboard
 )
+_SHOWN_TEXTS: Final = (
+    "presentation//*[self::mattext or self::matemtext or self::mat_formattedtext][not(ancestor::altmaterial)]"
+    "[not(../parent::response_lid)]"  # the name of a blank
+)
+_BLANK_NAME: Final = re.compile(r"\[[\w -]+\]|`\w+`|##ANSWER\d+##")
 _CERTAINLY_HTML: Final = re.compile(r"\A\s*<(p|div)[ >].*</(p|div|[ou]l|table)>|<math xmlns=", re.DOTALL)
 
 
@@ -90,6 +94,7 @@ def read_qti12_item(item: Element, texts: TextImporter) -> QuizItem:
     require_well_formed(item)
     _correct_text_types(item)
     standardise_item(item, texts.notes)
+    texts.expected += (_BLANK_NAME.sub(" ", "".join(text.itertext())) for text in item.xpath(_SHOWN_TEXTS))
     return _Qti12Parser(item, texts).read()
 
 
@@ -165,7 +170,7 @@ class _Qti12Parser:
         name = item.get("title", "")
         return replace(
             result,
-            text=result.text or literal_text(name),
+            text=texts.or_title(result.text, name),
             points=to_hundredths(points, texts),
             name="" if name == "Question" else name,
             category=_category(item),
@@ -325,7 +330,9 @@ class _Qti12Parser:
     def _text(self) -> str:
         """Return the question text, with a marker for each input unless there is just one at the end."""
         presentation = self._item.find("presentation")
-        has_named_blanks = (self._type or declared_type(self._item)) in _NAMED_BLANKS
+        declares_named_blanks = (self._type or declared_type(self._item)) in _NAMED_BLANKS
+        # Some tools declare Canvas's type, but put each input in its sentence as the standard does.
+        has_named_blanks = declares_named_blanks and not any(map(_is_within_text, self._inputs))
         markers = {element: blank_marker(number) for number, element in enumerate(self._inputs, 1)}
         html = _html(presentation, dict.fromkeys(markers, ""))
         if self._type == "matching_question":

@@ -8,7 +8,6 @@ from lxml import etree
 from msgspec.structs import replace
 
 from lms_desktop.assessment.items import AnyBody, QuizItem
-from lms_desktop.assessment.text import literal_text
 from lms_desktop.assessment.types.blanks import blank_marker
 from lms_desktop.assessment.types.essay import Essay
 from lms_desktop.assessment.types.file_upload import FileUpload
@@ -59,6 +58,7 @@ class _Qti21Parser:
             map(self._take, item.xpath(".//rubricBlock[not(contains(@view, 'candidate'))]"))
         )
         etree.strip_elements(item, "endAttemptInteraction", with_tail=False)  # a button that shows a hint
+        texts.expected += map(inner_html, item.findall("itemBody"))
 
     def read(self) -> QuizItem:
         inputs = self._item.xpath(_INPUTS)
@@ -87,7 +87,7 @@ class _Qti21Parser:
         name = self._item.get("title", "")
         return replace(
             result,
-            text=result.text or literal_text(name),
+            text=texts.or_title(result.text, name),
             points=to_hundredths(Fraction(declared or best), texts),
             name="" if name.isdigit() else name,
         )

@@ -2,6 +2,7 @@
 
 import re
 from contextlib import suppress
+from functools import partial
 from html import escape
 from typing import Any, Final
 
@@ -85,9 +86,12 @@ def child_text(element: Element, path: str, default: str = "") -> str:
 
 def inner_html(element: Element, *, is_escaped: bool = False) -> str:
     """Return an element's content. With `is_escaped`, its text is itself HTML source."""
-    text = element.text or ""
-    children = "".join(etree.tostring(child, encoding="unicode", method="html") for child in element)
-    return (text if is_escaped else escape(text, quote=False)) + children
+    as_html = str if is_escaped else partial(escape, quote=False)
+    html = as_html(element.text or "")
+    for child in element:
+        html += etree.tostring(child, encoding="unicode", method="html", with_tail=False)
+        html += as_html(child.tail or "")
+    return html
 
 
 def xml_characters(text: str) -> str:

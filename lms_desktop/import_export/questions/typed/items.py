@@ -4,6 +4,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from hashlib import sha256
+from html import escape
 from itertools import pairwise
 from typing import Final, Literal
 
@@ -25,11 +26,13 @@ from lms_desktop.import_export.questions.conversion import (
     convert_item,
     source_label,
 )
+from lms_desktop.import_export.questions.missing_words import check_missing_words
 from lms_desktop.import_export.questions.typed.keys import (
     KeyFinder,
     StatedKey,
     has_stray_options,
     has_verdict,
+    without_verdicts,
 )
 from lms_desktop.import_export.questions.typed.labels import INNER_ANSWER, LETTER, LineKind, label_lines
 from lms_desktop.import_export.questions.typed.lines import COLOURS, OBJECT, read_lines, to_html, to_markdown
@@ -247,7 +250,18 @@ def _question(question: QuestionSegment, keys: KeyFinder, *, is_gap: bool) -> Ty
     )
     # Any key will do to find what else is wrong with the question.
     trial = part.convert(replace(part.settings, key=key.options or frozenset({0})))
-    return replace(part, notes=(*trial.notes, *keys.notes(question), *_warnings(question)))
+    missing = check_missing_words([_written_texts(question)], trial.item) if trial.item else ()
+    return replace(part, notes=(*trial.notes, *keys.notes(question), *_warnings(question), *missing))
+
+
+def _written_texts(question: QuestionSegment) -> Iterator[str]:
+    """Yield the HTML of each line without its label, except for what states the key."""
+    answers = {line.number for lines in question.answers for line in lines}
+    # Bullets and Roman numerals count as labels only once their lines have been found to be options.
+    options = {option.row.line: option.row.content for option in question.options}
+    for row in question.rows:
+        if row.kind is not LineKind.ANSWER and row.line.number not in answers:
+            yield escape(without_verdicts(options.get(row.line, row.content).text))
 
 
 def _settings(question: QuestionSegment, key: StatedKey) -> PartSettings:

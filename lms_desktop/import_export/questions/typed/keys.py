@@ -179,6 +179,11 @@ class KeyFinder:
         return tuple(to_markdown(lines, frozenset(removed)) for lines in options)
 
 
+def without_verdicts(text: str) -> str:
+    """Return a text without its ticks, crosses and words such as "(correct)"."""
+    return _VERDICT.sub(" ", text)
+
+
 def _unmarked(line: TypedLine, *, has_symbol: bool) -> TypedLine:
     while match := _VERDICT.search(line.text):
         # What follows a mark at the end is a comment on the key.

@@ -1,0 +1,81 @@
+"""Checks that an imported question has every word and number of its source.
+
+The check reads HTML with patterns of its own, and shares no code with the converter. Otherwise it could not
+notice what the converter's parser drops.
+"""
+
+import re
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from html import unescape
+from itertools import chain, pairwise
+from typing import Any, Final
+
+from msgspec import to_builtins
+from msgspec.structs import replace
+
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.text import item_html
+from lms_desktop.assessment.types.true_false import TrueFalse
+from lms_desktop.i18n import _
+
+_MAX_LISTED_WORDS: Final = 12
+_WORD: Final = re.compile(r"[^\W\d_]+|\d+")
+_NOT_TEXT: Final = re.compile(
+    r"<(style|script|title|xml|math|m:omath|svg)\b(?:(?!<\1\b).)*?</\1>|<!--(?:(?!<!--).)*?-->"
+    r"|<!\[if(?:(?!<!\[if).)*?<!\[endif\]>"  # Word's list labels, which become a list's own numbers
+    r"|<(?:!doctype|\?xml)[^<>]*>|<!\[cdata\[|\{mlang[^{}]*\}|\[/?(?:la)?tex\]",
+    re.DOTALL | re.IGNORECASE,
+)
+_TAG: Final = re.compile(r"""</?([a-z][\w:-]*+)(\s(?:="[^"]*+"|='[^']*+'|[^<>])*+)?/?>""", re.IGNORECASE)
+_BARE_WORD: Final = re.compile(r"\s+[\w.]++(?![-:]|\s*=)")
+_WITHIN_WORDS: Final = frozenset({"a", "b", "code", "em", "font", "i", "s", "span", "strong", "u"})
+
+
+def check_missing_words(sources: Iterable[Iterable[str]], item: QuizItem) -> Iterator[str]:
+    """Yield a note if the question lacks words or numbers of its source.
+
+    Args:
+        sources: Independent readings of the source, each a list of texts in HTML. A text that occurs
+            twice in one reading counts once, because formats repeat options and feedback.
+    """
+    expected: Counter[str] = Counter()
+    for texts in sources:
+        distinct = dict.fromkeys(" ".join(text.split()) for text in texts)
+        expected |= Counter(chain.from_iterable(map(_words, distinct)))
+    missing = list(expected - _count_words(item))
+    if missing:
+        listed = ", ".join(word[:40] for word in missing[:_MAX_LISTED_WORDS])
+        note = _("Words or numbers of the original are missing: {words}. Compare it with the original.")
+        yield note.format(words=listed + "…" * (len(missing) > _MAX_LISTED_WORDS))
+
+
+def _count_words(item: QuizItem) -> Counter[str]:
+    # A true/false question stores no options, and the app supplies these two.
+    counts = Counter(["true", "false"] if isinstance(item.body, TrueFalse) else [])
+    for text in _strings(to_builtins(replace(item, name="", category="", images=()))):
+        words = _words(item_html(text))
+        # A style can raise part of a number, which the result then writes as a separate element.
+        rejoined = Counter(map("".join, pairwise(words)))
+        counts += (Counter(words) + rejoined) | Counter(_WORD.findall(text.casefold()))
+    return counts
+
+
+def _strings(value: Any) -> Iterator[str]:
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, list | tuple):
+        for part in value:
+            yield from _strings(part)
+
+
+def _words(html: str) -> list[str]:
+    text = _TAG.sub(_replace_tag, _NOT_TEXT.sub(" ", html))
+    return _WORD.findall(unescape(text).casefold())
+
+
+def _replace_tag(tag: re.Match[str]) -> str:
+    name = tag[1].lower()
+    if len(name) == 1 and _BARE_WORD.match(tag[2] or ""):
+        return tag[0]  # It is a comparison, as in "a<b and b>c".
+    return "" if name in _WITHIN_WORDS else " "
