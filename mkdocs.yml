@@ -30,6 +30,7 @@ nav:
       - guides/running-quizzes.md
       - guides/paper-tests.md
       - guides/paper-commands.md
+      - guides/troubleshooting-instructor.md
       - guides/administrator.md
       - guides/gpu-host.md
       - guides/next-year.md

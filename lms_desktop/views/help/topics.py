@@ -177,6 +177,7 @@ _TEACHING_GUIDES = (
     "guides/autograding.md",
     "guides/external-graders.md",
     "guides/moving-courses.md",
+    "guides/troubleshooting-instructor.md",
     "guides/languages.md",
     "guides/next-year.md",
     "guides/data-protection.md",
