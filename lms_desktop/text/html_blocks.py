@@ -92,9 +92,13 @@ class HtmlReader:
     """Reads HTML as a browser would display it, and collects `notes` on whatever that loses.
 
     With `marks_colours`, coloured text gets the marks of `colour_marks`, which Markdown cannot show.
+    With `marks_placeholders`, spans have `is_placeholder`, which Markdown cannot hold either.
     """
 
-    def __init__(self, image: UrlHook, link: UrlHook, *, marks_colours: bool = False) -> None:
+    def __init__(
+        self, image: UrlHook, link: UrlHook, *, marks_colours: bool = False, marks_placeholders: bool = False
+    ) -> None:
+        self._marks_placeholders = marks_placeholders
         self._marks_colours = marks_colours
         self._find_image = image
         self._find_link = link
@@ -138,7 +142,7 @@ class HtmlReader:
                 return [formula._replace(href=style.href)] if formula.text else []
         except UnsupportedFormulaError:
             self.notes.append(_("Formulas that could not be read are marked [Formula]. Type them again."))
-            return [Span("text", f"[{_('Formula')}]", is_placeholder=True)]
+            return [Span("text", f"[{_('Formula')}]", is_placeholder=self._marks_placeholders)]
         replacement = self._embedded(element, css, style)
         return self._container(element, css, style) if replacement is None else replacement
 
@@ -238,11 +242,13 @@ class HtmlReader:
         if re.match("(?i)https?://", url):
             self.notes.append(_("The image {name} is on the web, so it became a link.").format(name=name))
             href = style.href or _encode_url(url)
-            return Span("text", description or _("Image"), href=href, is_placeholder=True)
+            return Span("text", description or _("Image"), href=href, is_placeholder=self._marks_placeholders)
         self.notes.append(
             _("The image {name} is missing or unreadable. Add it in the editor.").format(name=name)
         )
-        return Span("text", f"[{description or _('Image')}]", href=style.href, is_placeholder=True)
+        return Span(
+            "text", f"[{description or _('Image')}]", href=style.href, is_placeholder=self._marks_placeholders
+        )
 
     def _media(self, element: Any) -> list[Span]:
         url = element.xpath("string(@src | @data | .//source/@src | .//embed/@src)").strip()

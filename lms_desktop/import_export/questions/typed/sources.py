@@ -58,7 +58,12 @@ class TypedSource:
 
     def read_html(self, html: str, find_image: Callable[[str], bytes | None]) -> None:
         """Read pasted HTML. `find_image` returns the content at a URL, if it is available."""
-        reader = HtmlReader(lambda url: self._add_image(find_image(url) or b""), str, marks_colours=True)
+        reader = HtmlReader(
+            lambda url: self._add_image(find_image(url) or b""),
+            str,
+            marks_colours=True,
+            marks_placeholders=True,
+        )
         blocks = reader.read(replace_word_equations(html))
         self.text = "\n".join(_write(map(_mark_placeholders, blocks)))
         self.notes += dict.fromkeys(reader.notes)
