@@ -16,6 +16,7 @@ nav:
   - Tutorial: tutorial.md
   - Guides:
       - guides/student.md
+      - guides/troubleshooting-student.md
       - guides/unsent-work.md
       - guides/accessibility.md
       - guides/languages.md
@@ -46,6 +47,7 @@ nav:
       - guides/gateway.md
       - guides/updating.md
       - guides/windows-checklist.md
+      - guides/troubleshooting-administrator.md
   - Other languages:
       - daily-work/es.md
       - daily-work/fr.md

@@ -191,9 +191,10 @@ _ADMINISTRATION_GUIDES = (
     "guides/frozen-computers.md",
     "guides/install-debian.md",
     "guides/install-windows.md",
+    "guides/troubleshooting-administrator.md",
 )
 SEARCHED_GUIDES = {
-    Role.STUDENT: ("guides/student.md", *_COMMON_GUIDES),
+    Role.STUDENT: ("guides/student.md", "guides/troubleshooting-student.md", *_COMMON_GUIDES),
     Role.INSTRUCTOR: (*_TEACHING_GUIDES, *_COMMON_GUIDES),
     Role.ADMINISTRATOR: (*_ADMINISTRATION_GUIDES, *_TEACHING_GUIDES, *_COMMON_GUIDES),
 }
