@@ -60,7 +60,6 @@ nav:
       - security.md
       - adr/index.md
   - Reference:
-      - protocol.md
       - messages.md
       - limits.md
       - known-limitations.md
@@ -71,3 +70,10 @@ nav:
       - development/recipes.md
       - development/releasing.md
       - development/dependencies.md
+      - development/internals.md
+      - development/tutor-internals.md
+      - development/protocol.md
+      - development/threat-model.md
+      - development/bounds.md
+      - development/measurements.md
+      - development/limitations.md

@@ -13,5 +13,5 @@ for one purpose are never valid for another.
 - `receipts`, `grade_reports`: signed evidence of submissions and grades.
 
 Other packages hold keys, but call no primitive themselves: `tests/test_architecture.py` checks that.
-`docs/security.md` describes the threat model.
+`docs/development/threat-model.md` describes the threat model.
 """

@@ -1,4 +1,4 @@
-"""The access policy of docs/security.md as a model, and an attacker with which to compare it.
+"""The threat model's access policy as a model, and an attacker with which to compare it.
 
 The model is a graph of secrets, and knows only the policy:
 
