@@ -42,6 +42,7 @@ nav:
       - guides/from-source.md
       - guides/usb-stick.md
       - guides/install-debian.md
+      - guides/ansible.md
       - guides/install-windows.md
       - guides/frozen-computers.md
       - guides/gateway.md

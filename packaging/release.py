@@ -1,4 +1,4 @@
-"""Assemble a release: the wheel, installers, documentation, bills of materials, notices and checksums."""
+"""Assemble a release: the wheel, installers, Ansible role, documentation, notices and checksums."""
 
 from __future__ import annotations
 
@@ -45,9 +45,19 @@ def assemble(installers: Mapping[Path, Path], target: Path, date: int) -> list[P
         (target / f"{installer.name}.cdx.json").write_text(bill, "utf-8")
     _write_notices(installers, target / f"lms-desktop_{__version__}_licences.zip")
     _write_documentation(target / f"lms-desktop_{__version__}_documentation.zip")
+    write_ansible(target)
     lines = [f"{_sha256(path)}  {path.name}\n" for path in sorted(target.iterdir())]
     (target / CHECKSUMS).write_text("".join(lines), "utf-8")
     return sorted(target.iterdir())
+
+
+def write_ansible(target: Path) -> Path:
+    """Archive the Ansible role, its examples and the alert rules in `target`, and return the archive's path.
+
+    Unpacked there, the playbook finds the Debian packages in its parent folder.
+    """
+    name = target / f"lms-desktop_{__version__}_ansible"
+    return Path(shutil.make_archive(str(name), "zip", ROOT / "packaging", "ansible"))
 
 
 def _bill_of_materials(installer: Path, bundle: Path, date: int) -> str:

@@ -1,9 +1,13 @@
 """A computer with a real systemd, logind and polkit: an overlay root that is booted as a container."""
 
 import contextlib
+import os
+import shlex
+import signal
 import subprocess
 import sys
-from collections.abc import Iterator
+import uuid
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import psutil
@@ -16,7 +20,8 @@ USER = "teacher"
 STICK = f"/media/{USER}/STICK"
 DRIVES = "/run/drives"
 """Holds one folder per drive. It is on the host's file system, so it is not the container's own disk."""
-COMMAND_TIMEOUT_S = 600
+COMMAND_TIMEOUT_S = 1_800
+CGROUPS = Path("/sys/fs/cgroup")
 _ENVIRONMENT = {
     "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
     "DEBIAN_FRONTEND": "noninteractive",
@@ -24,17 +29,57 @@ _ENVIRONMENT = {
 }
 
 
-class BootedComputer:
-    """Runs commands in the container while it is powered on."""
+@contextlib.contextmanager
+def _own_control_group() -> Iterator[tuple[str, ...]]:
+    """Yield a command prefix that moves a process into a new cgroup below the test's.
 
-    def __init__(self, root: OverlayRoot, drives: Path) -> None:
-        self._root = root
+    systemd finds a service's processes by their cgroup, so containers that shared one would confuse them.
+    """
+    name = f"lms-{uuid.uuid4().hex}"
+    groups = [parent / name for parent in _current_control_groups()]
+    for group in groups:
+        group.mkdir()
+    moves = [f"echo $$ >{shlex.quote(str(group / 'cgroup.procs'))}" for group in groups]
+    try:
+        yield "sh", "-ec", "; ".join([*moves, 'exec "$@"']), "sh"
+    finally:
+        for group in groups:
+            for folder, _, _ in os.walk(group, topdown=False):
+                Path(folder).rmdir()
+
+
+def _current_control_groups() -> Iterator[Path]:
+    """Yield this process's cgroup in each hierarchy in which systemd tracks processes. See cgroups(7)."""
+    hierarchies = {"": CGROUPS}
+    if (CGROUPS / "systemd").exists():
+        hierarchies = {"": CGROUPS / "unified", "name=systemd": CGROUPS / "systemd"}
+    for line in Path("/proc/self/cgroup").read_text("utf-8").splitlines():
+        _, controllers, group = line.split(":", 2)
+        if controllers in hierarchies and hierarchies[controllers].exists():
+            yield hierarchies[controllers] / group.lstrip("/")
+
+
+class BootedComputer:
+    """Runs commands in the container while it is powered on.
+
+    Args:
+        network: See `OverlayRoot.container_command`.
+    """
+
+    def __init__(
+        self, root: OverlayRoot, drives: Path, name: str = "pc01", network: Sequence[str] = ()
+    ) -> None:
+        self.root = root
+        self._name = name
+        self._network = network
         self._drives = drives
         self._init_pid = 0
         # Start none of the host's own services, and let packages start theirs.
         root.run(
             "sh", "-c", "rm -rf /etc/systemd/system/*.wants /etc/rc?.d/S* /etc/fstab /usr/sbin/policy-rc.d"
         )
+        root.write("/etc/hostname", f"{name}\n")
+        root.write("/etc/machine-id", f"{uuid.uuid4().hex}\n")
         root.run("useradd", "--create-home", USER)
         for path in (ROOT, Path(sys.executable).resolve()):  # The user runs `desktop_user` from there.
             root.run("chmod", "a+x", *map(str, path.parents))
@@ -42,14 +87,22 @@ class BootedComputer:
     @contextlib.contextmanager
     def powered_on(self) -> Iterator[None]:
         """Boot until every enabled service has started. Leaving the block shuts the computer down."""
-        command = self._root.container_command(f"--bind={self._drives}:{DRIVES}", f"--bind-ro={ROOT}")
-        with subprocess.Popen(command, stdin=subprocess.DEVNULL) as container:
+        options = (f"--machine={self._name}", f"--bind={self._drives}:{DRIVES}", f"--bind-ro={ROOT}")
+        command = self.root.container_command(*options, network=self._network)
+        with (
+            _own_control_group() as prefix,
+            subprocess.Popen([*prefix, *command], stdin=subprocess.DEVNULL) as container,
+        ):
             try:
                 until(lambda: self._find_init(container.pid))
                 self._execute("systemctl", "is-system-running", "--wait")
                 yield
             finally:
                 container.terminate()
+
+    def cut_power(self) -> None:
+        """Kill every process of the computer at once."""
+        os.kill(self._init_pid, signal.SIGKILL)
 
     def _find_init(self, container_pid: int) -> bool:
         with contextlib.suppress(psutil.NoSuchProcess):

@@ -10,7 +10,7 @@ import contextlib
 import os
 import shutil
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 _MOUNT_SCRIPT = """
@@ -30,6 +30,10 @@ exec cat
 PACKAGES = "/run/packages"
 """Mount point of the package folder inside the overlay."""
 
+_APT_SETTINGS = """
+APT::Install-Recommends "false";
+Acquire::Retries "0";
+"""
 _BOOKKEEPING = (
     "etc/.pwd.lock", "etc/group-", "etc/gshadow-", "etc/passwd-", "etc/shadow-", "etc/subgid-", "etc/subuid-",
     "usr/share/icons/hicolor/icon-theme.cache",
@@ -71,6 +75,25 @@ class OverlayRoot:
             text=True,
         )
 
+    def write(self, path: str, text: str, mode: str = "644") -> None:
+        """Replace a file of the overlay. Writing through `self.path` could follow a link to the host."""
+        self.run("sh", "-c", 'printf %s "$1" | install -D -m "$2" /dev/stdin "$0"', path, text, mode)
+
+    def install_from_debian(self, *arguments: str) -> None:
+        """Run `apt-get install` through the host's network. No service starts, and the host is unchanged."""
+        self.run(
+            "apt-get", "install", "--yes", "--quiet", "-o", "DPkg::Options::=--force-unsafe-io", *arguments
+        )
+
+    def prepare_apt(self) -> None:
+        """Fetch the package lists for `install_from_debian`, and make apt keep what it downloads."""
+        self.write("/etc/resolv.conf", Path("/etc/resolv.conf").read_text("utf-8"))  # It may link into /run.
+        self.write("/usr/sbin/policy-rc.d", "#!/bin/sh\nexit 101\n", mode="755")
+        self.write("/etc/apt/apt.conf.d/99tests", _APT_SETTINGS)
+        self.run("rm", "-f", "/etc/apt/apt.conf.d/docker-clean")
+        # One unreachable third-party repository fails the update, but not the installation.
+        self.run("sh", "-c", "apt-get update --quiet || true")
+
     def mount(self, source: Path, target: str) -> None:
         """Mount a folder of the host at an existing folder of the overlay."""
         subprocess.run(
@@ -81,14 +104,21 @@ class OverlayRoot:
         """Mount at `folder` a copy of this root whose changes are discarded, as with overlayroot."""
         return _mounted(self._enter, folder, self._packages, f"{self._folder}/upper:/")
 
-    def container_command(self, *options: str) -> tuple[str, ...]:
-        """Return the command line that boots systemd in the overlay, on a private network."""
+    def container_command(self, *options: str, network: Sequence[str] = ()) -> tuple[str, ...]:
+        """Return the command line that boots systemd in the overlay.
+
+        Args:
+            options: For systemd-nspawn.
+            network: A `NamespaceNetwork.command_prefix`. Without it, the container has only loopback.
+        """
         # systemd-nspawn mounts its own /dev, /proc, /run and /tmp. The bind mount leaves ours out.
         script = 'mount --bind "$0" "$0" && exec systemd-nspawn --boot --directory "$0" "$@"'
         return (
+            *network,
             *self._enter,
             *("unshare", "--mount", "sh", "-c", script, str(self._folder / "root")),
-            *("--register=no", "--keep-unit", "--private-network", "--link-journal=no", "--console=pipe"),
+            *("--register=no", "--keep-unit", "--link-journal=no", "--console=pipe"),
+            *(() if network else ("--private-network",)),
             f"--bind-ro={self._packages}:{PACKAGES}",
             *options,
         )

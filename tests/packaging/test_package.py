@@ -13,7 +13,6 @@ import time
 from collections.abc import Iterator
 from configparser import ConfigParser
 from functools import partial
-from importlib.util import find_spec
 from pathlib import Path
 
 import psutil
@@ -33,6 +32,7 @@ from lms_desktop.tutor.retrieval.reranker import find_reranker
 from tests.e2e.lab import ONE_NODE, copy_classroom
 from tests.packaging import tutor_sample
 from tests.packaging.booted_computer import STICK, USER, BootedComputer
+from tests.packaging.building import BUILD_MARKS, build
 from tests.packaging.frozen_computer import MOUNT_POINT, assert_frozen_computer_keeps_its_data
 from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.overlay_root import PACKAGES, OverlayRoot, overlay_root, skip_reason
@@ -48,9 +48,7 @@ from tests.upgrade.installed import assert_has_only, assert_school_is_updated, f
 from tests.upgrade.previous_release import build_installers
 
 ROOT = Path(__file__).parents[2]
-BUILD = ROOT / "packaging" / "build.py"
 WHEELS_GLIBC = (2, 34)  # manylinux_2_34, required by PySide6, cryptography and PyNaCl
-BUILD_TIMEOUT_S = 1_800
 DATA = "var/lib/lms-desktop"
 LEGACY_POLKIT_FILE = "var/lib/polkit-1/localauthority/10-vendor.d/lms-desktop.pkla"
 GATEWAY_UNIT = "usr/lib/systemd/system/lms-desktop-gateway.service"
@@ -64,21 +62,7 @@ SETTINGS = {
     "etc/ufw/applications.d",
 }
 
-pytestmark = [
-    pytest.mark.installer,
-    pytest.mark.timeout(2 * BUILD_TIMEOUT_S),
-    pytest.mark.skipif(sys.platform != "linux", reason="the bundle is built and tested on Linux only"),
-    pytest.mark.skipif(find_spec("PyInstaller") is None, reason="PyInstaller is not installed"),
-    pytest.mark.skipif(shutil.which("objdump") is None, reason="PyInstaller needs binutils' objdump"),
-]
-
-
-def build(*arguments: str) -> Path:
-    environment = {**os.environ, "SOURCE_DATE_EPOCH": "1767225600"}
-    command = [sys.executable, str(BUILD), *arguments]
-    result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=BUILD_TIMEOUT_S)
-    assert result.returncode == 0, result.stdout + result.stderr
-    return Path(result.stdout.splitlines()[-1])
+pytestmark = BUILD_MARKS
 
 
 @pytest.fixture(scope="module")

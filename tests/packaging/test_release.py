@@ -43,6 +43,7 @@ def test_the_checksums_cover_exactly_the_files_of_this_release(folder: Path) -> 
         f"lms_desktop-{__version__}-py3-none-any.whl",
         f"lms-desktop_{__version__}_licences.zip",
         f"lms-desktop_{__version__}_documentation.zip",
+        f"lms-desktop_{__version__}_ansible.zip",
     }
     assert listed == {name: hashlib.sha256((folder / name).read_bytes()).hexdigest() for name in listed}
 
@@ -65,6 +66,12 @@ def test_the_notices_contain_the_licence_texts(folder: Path) -> None:
         assert b"pyzmq" in archive.read("lms-desktop_1.deb/THIRD-PARTY.txt")
         assert b"Apache License" in archive.read("lms-desktop_1.msi/licences/pynacl/LICENSE")
         assert b"github.com/strukturag/libheif" in archive.read("lms-desktop_1.msi/THIRD-PARTY.txt")
+
+
+def test_the_ansible_archive_has_the_role_and_an_inventory_for_this_release(folder: Path) -> None:
+    with zipfile.ZipFile(next(folder.glob("*_ansible.zip"))) as archive:
+        assert {"ansible/alerts.yml", "ansible/roles/lms_desktop/tasks/main.yml"} <= set(archive.namelist())
+        assert f"lms_desktop_version: {__version__}-1" in archive.read("ansible/inventory.yml").decode()
 
 
 def test_the_documentation_has_its_pages_and_pictures(folder: Path) -> None:
