@@ -1,10 +1,16 @@
 """What is decided once for a whole typed test: its question numbers, lettered lines, gaps and marks."""
 
-import pytest
+from pathlib import Path
 
+import pytest
+from PIL import Image
+
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.quizzes.bank.typed_tests import open_typed_test
 from lms_desktop.import_export.questions.reader import read_questions, read_typed_file
 from lms_desktop.import_export.questions.typed.items import TypedPart, read_typed_test
 from lms_desktop.import_export.questions.typed.sources import TypedSource
+from tests.support.async_tests import async_test
 from tests.support.files.typed_tests import LOST_OBJECT, WRITTEN_PAPER, list_item, word_file, word_run
 
 LINE = "…" * 30
@@ -178,3 +184,22 @@ def test_vectors_stay_bold_but_do_not_hide_a_mark() -> None:
 def test_emphasis_in_tex_is_removed(mark: str) -> None:
     (part,) = questions(f"1. Which?\na) ${mark}{{2x}}$\nb) $3x$")
     assert part.options == ("${2x}$", "$3x$")
+
+
+def test_a_numbered_explanation_is_not_taken_for_the_options() -> None:
+    parts = questions(f"1) {CHOICE}2) {CHOICE}1. Red is warm.\n2. Tan is not.\n3) {CHOICE}")
+    assert [part.options for part in parts] == [("Red", "Tan", "Blue")] * 3
+
+
+def test_a_picture_above_unlabelled_lines_is_no_option() -> None:
+    question = "What is shown?\n![](0123456789abcdef.png)\nA root\n**A leaf**\n"
+    assert not any(part.settings.key for part in questions(numbered(question, 1, 2)))
+
+
+@async_test
+async def test_a_pdf_is_refused_with_advice_that_also_fits_a_scan(tmp_path: Path) -> None:
+    path = tmp_path / "scan.pdf"
+    Image.new("L", (60, 80), "white").save(path)
+    with pytest.raises(InvalidInputError, match="PDF") as refusal:
+        await open_typed_test(path)
+    assert "A scan has no text" in refusal.value.hint

@@ -34,6 +34,11 @@ async def is_typed_test(path: Path) -> bool:
 async def open_typed_test(path: Path) -> TypedSource:
     """Read a Word or text file. Raises a `UserFacingError` for any other, or for a damaged one."""
     source = await asyncio.to_thread(lambda: read_typed_file(read_limited(path, MAX_IMPORT_BYTES)))
+    if source is None and path.suffix.lower() == ".pdf":
+        raise InvalidInputError(
+            _("Questions cannot be read from a PDF, because its figures and formulas would be lost."),
+            hint=_("Copy and paste its text. A scan has no text, but you can print it as a paper test."),
+        )
     if source is None:
         raise InvalidInputError(
             _("This is not a test in a Word (.docx) or text file."),

@@ -40,7 +40,7 @@ class _Number(NamedTuple):
     follows_text: bool
 
 
-class _Reading(NamedTuple):
+class _NumberReading(NamedTuple):
     """One way to read the numbers so far.
 
     Attributes:
@@ -52,18 +52,18 @@ class _Reading(NamedTuple):
     cost: int = 0
     question: _Number | None = None
     item: _Number | None = None
-    earlier: "_Reading | None" = None
+    earlier: "_NumberReading | None" = None
 
 
 def resolve_numbers(rows: Sequence[LabelledLine]) -> list[LabelledLine]:
     """Return the rows, of which only those that start a question or list an answer are still `NUMBER`."""
-    readings = [_Reading()]
+    readings = [_NumberReading()]
     for number in _find_numbers(rows):
         as_question = min((_add_question(reading, number) for reading in readings), key=_COST)
         as_item = [_add_item(reading, number) for reading in readings if number.row.style != WORD]
         readings = nsmallest(_BEAM_WIDTH, [as_question, *as_item], key=_COST)
     starts = set()
-    best: _Reading | None = readings[0]
+    best: _NumberReading | None = readings[0]
     while best and best.question:
         starts.add(best.question.position)
         best = best.earlier
@@ -95,7 +95,7 @@ def _find_numbers(rows: Sequence[LabelledLine]) -> Iterator[_Number]:
         follows = row.kind
 
 
-def _add_question(reading: _Reading, number: _Number) -> _Reading:
+def _add_question(reading: _NumberReading, number: _Number) -> _NumberReading:
     row = number.row
     last = reading.question.row if reading.question else None
     if last is None:
@@ -110,10 +110,10 @@ def _add_question(reading: _Reading, number: _Number) -> _Reading:
         cost += _OUT_OF_ORDER_COST
     if last and _continues_list(reading, number):
         cost += _ITEM_COST * 2 if row.style == last.style else _OUT_OF_ORDER_COST
-    return _Reading(reading.cost + cost, number, None, reading)
+    return _NumberReading(reading.cost + cost, number, None, reading)
 
 
-def _add_item(reading: _Reading, number: _Number) -> _Reading:
+def _add_item(reading: _NumberReading, number: _Number) -> _NumberReading:
     if number.row.style == BARE:  # It would be ordinary text.
         asks = number.leads_to is LineKind.OPTION and number.follows is not LineKind.NUMBER
         is_usual = reading.question and reading.question.row.style == BARE
@@ -125,14 +125,14 @@ def _add_item(reading: _Reading, number: _Number) -> _Reading:
     return reading._replace(cost=reading.cost + cost + _ITEM_COST, item=number)
 
 
-def _continues_list(reading: _Reading, number: _Number) -> bool:
+def _continues_list(reading: _NumberReading, number: _Number) -> bool:
     if reading.item is None or number.follows is not LineKind.NUMBER:
         return False
     step = number.row.ordinal - reading.item.row.ordinal  # Columns may be numbered downwards.
     return number.row.style == reading.item.row.style and step in (-1, 1, 2) and number.row.ordinal > 1
 
 
-def _list_cost(reading: _Reading, number: _Number) -> int:
+def _list_cost(reading: _NumberReading, number: _Number) -> int:
     """Return the cost of starting a list within a question.
 
     Without a sign that it belongs there, a list costs as much as a new section. It then wins only if the

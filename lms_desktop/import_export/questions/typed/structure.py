@@ -108,6 +108,8 @@ class _Segmenter:
     def __init__(self, rows: Sequence[LabelledLine]) -> None:
         self._rows = rows
         self._lists = _find_option_lists(rows)
+        numbered = sum(rows[start].name.isdecimal() for start in self._lists)
+        self._has_numbered_options = numbered * 2 >= len(self._lists)
         self._index = 0
 
     def read(self) -> list[Segment]:
@@ -240,6 +242,8 @@ class _Segmenter:
         if following not in self._lists or self._starts_answer_list(following):
             return first.name.isdecimal() and any("?" in row.line.text for row in self._rows[end:following])
         second = self._rows[following]
+        if second.name.isdecimal() and not self._has_numbered_options:
+            return False  # It may explain the answer.
         return (first.name, first.style) != (second.name, second.style)
 
     def _read_options(self) -> list[TypedOption]:
@@ -353,7 +357,8 @@ def _find_unlabelled_options(questions: Sequence[QuestionSegment]) -> None:
     for question in questions:
         lines = [line for line in question.stem if line.text]
         is_prose = not any(line.block or line.text.endswith((";", "{", "?", "__")) for line in lines[1:])
-        if not question.options and is_prose and 3 <= len(lines) - 1 <= 5:
+        is_alike = len({line.text.strip() == OBJECT for line in lines[1:]}) == 1  # all pictures, or none
+        if not question.options and is_prose and is_alike and 3 <= len(lines) - 1 <= 5:
             candidates[question] = lines
     if len(candidates) < max(len(questions) / 2, 2):
         return
