@@ -15,7 +15,8 @@ _BRACKET: Final = re.compile(
     r"(?P<markup><(?P<raw>script|style)\b.*?(?:</(?P=raw)>|\Z)|<!--.*?(?:-->|\Z)"
     r"|</[a-z][\w:-]*+\s*>|<!\[|<!doctype|<\?xml)"
     r"|<(?P<name>[a-z][\w:-]*+)"
-    r"""(?:\s++(?P<attribute>[^\s=<>/]*+)(?P<equals>\s*+(?==))?(?:=\s*"[^"]*+"|=\s*'[^']*+'|[^<>])*+|/)?>"""
+    r"""(?:\s++(?P<attribute>[^\s=<>/]*+)(?P<equals>\s*+(?==))?"""
+    r"""(?>(?:=\s*"[^"]*+"|=\s*'[^']*+'|[^<>])*)|/)?>"""
     r"|<",
     re.DOTALL | re.IGNORECASE,
 )

@@ -27,7 +27,7 @@ _NOT_TEXT: Final = re.compile(
     r"|<(?:!doctype|\?xml)[^<>]*>|<!\[cdata\[|\{mlang[^{}]*\}|\[/?(?:la)?tex\]",
     re.DOTALL | re.IGNORECASE,
 )
-_TAG: Final = re.compile(r"""</?([a-z][\w:-]*+)(\s(?:="[^"]*+"|='[^']*+'|[^<>])*+)?/?>""", re.IGNORECASE)
+_TAG: Final = re.compile(r"""</?([a-z][\w:-]*+)(\s(?>(?:="[^"]*+"|='[^']*+'|[^<>])*))?/?>""", re.IGNORECASE)
 _BARE_WORD: Final = re.compile(r"\s+[\w.]++(?![-:]|\s*=)")
 _WITHIN_WORDS: Final = frozenset({"a", "b", "code", "em", "font", "i", "s", "span", "strong", "u"})
 
