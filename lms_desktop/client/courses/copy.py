@@ -397,6 +397,7 @@ async def load_course_records(
     for record in await load_copyable_records(session, course=course, published_only=published_only):
         content = record.content
         if isinstance(content, QuizDraft):
+            content = replace(content, scheduled_at=None)
             slot = record.row.slot
             number = content.published_as if content.published_as in published else placed.get(slot, 0)
             if number in stable_ids:

@@ -6,7 +6,9 @@
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, TypeVar
+
+from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.scheme_merging import (
@@ -24,6 +26,7 @@ from lms_desktop.client.gradebook.book import Gradebook
 from lms_desktop.client.gradebook.record_merging import merge_records
 from lms_desktop.client.gradebook.settings import format_scale
 from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.machines.updates import format_names, load_update_progress
 from lms_desktop.client.records import save_record
 from lms_desktop.client.recovery.held_changes import HeldValue, list_differences
 from lms_desktop.client.session import Session
@@ -32,6 +35,8 @@ from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn, M
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.record_history import ConflictClosed, ReplacedVersionRow, list_replaced_versions
 from lms_desktop.school.records import NO_BASE, RECORD_TYPES, RecordAddress, RecordContent, record_label
+
+C = TypeVar("C", bound=RecordContent | None)
 
 _SCHEME_LABELS: Final = {
     "categories": N_("Categories"),
@@ -57,6 +62,7 @@ class ReplacedVersion:
         base: What both authors had seen. It is also None if the record did not exist then.
         restored: What restoring it saves.
         keeps_both: `restored` also has all the changes of the current version.
+        is_of_scheduled_quiz: One side scheduled a quiz, which no change to its draft affects.
     """
 
     row: ReplacedVersionRow
@@ -66,6 +72,7 @@ class ReplacedVersion:
     current: RecordContent | None
     restored: RecordContent | None
     keeps_both: bool
+    is_of_scheduled_quiz: bool = False
 
     @property
     def name(self) -> str:
@@ -147,6 +154,20 @@ def summarize_replaced(versions: Sequence[ReplacedVersion]) -> str:
     return text.format(n=len(versions), names=names) if versions else ""
 
 
+async def describe_outdated_computers(session: Session) -> str:
+    """Warn that some computers can replace a version without a notice, or return "" if none can.
+
+    A save by 0.4.0 names no base. One from a computer that had missed a change therefore looks exactly like
+    an ordinary later edit, and no app can tell them apart.
+    """
+    outdated = [row for row in (await load_update_progress(session)).support if row.rules < 2]
+    text = _(
+        "LMS Desktop needs updating on: {names}. Until then, let such a computer sync before you edit on it. "
+        "Otherwise it can replace a newer rubric, column, quiz draft or term grade without a notice."
+    )
+    return text.format(names=format_names(outdated)) if outdated else ""
+
+
 async def load_replaced_versions(session: Session, course_id: int = 0) -> list[ReplacedVersion]:
     """Return the open conflicts in the user's current courses, or in one of them, oldest first.
 
@@ -175,12 +196,26 @@ async def _compare(
     address, replaced = opened[row.item]
     if row.base == NO_BASE and isinstance(replaced, CourseScheme):
         base = CourseScheme(await load_default_scheme(session, row.course))
-    if replaced in (base, rival, current):
-        return None
-    restored, keeps_both = _reapply(base, replaced, current)
-    if restored == current:
-        return None
-    return ReplacedVersion(row, address, base, replaced, current, restored, keeps_both)
+    is_scheduled = _is_scheduled(replaced) or _is_scheduled(current)
+    misses_schedule = is_scheduled and not _is_scheduled(current) and not _was_published(replaced, current)
+    base, rival, current = map(_without_schedule, (base, rival, current))
+    replaced = _without_schedule(replaced)
+    if replaced not in (base, rival, current):
+        restored, keeps_both = _reapply(base, replaced, current)
+        if restored != current:
+            return ReplacedVersion(row, address, base, replaced, current, restored, keeps_both, is_scheduled)
+    if misses_schedule and replaced != current:  # The draft has every edit, but the scheduled quiz does not.
+        return ReplacedVersion(row, address, base, replaced, current, replaced, False, is_scheduled)
+    return None
+
+
+def _is_scheduled(content: RecordContent | None) -> bool:
+    return isinstance(content, QuizDraft) and content.scheduled_at is not None
+
+
+def _without_schedule(content: C) -> C:
+    """Return what the author wrote. The schedule itself can be neither merged nor restored."""
+    return replace(content, scheduled_at=None) if isinstance(content, QuizDraft) else content
 
 
 def _reapply(

@@ -10,7 +10,7 @@ from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
 from lms_desktop.school.schema import Numbers, Points, Text, Timestamp, Title
-from lms_desktop.wire import Count, Record
+from lms_desktop.wire import Count, Record, Since
 
 MAX_BANK_BATCHES: Final = 2 * MAX_BANK_ITEMS
 MAX_QUIZ_DRAFTS: Final = 500
@@ -66,6 +66,8 @@ class QuizDraft(RecordContent):
         points: The points possible to which scores are scaled, or 0 for the sum of the questions.
         students: Whom it will be assigned to, if `selected_only`.
         was_readable: It has been unpublished, and students could read its questions before.
+        scheduled_at: When the quiz was to be published (Unix ms), if this version was saved in order to
+            schedule it. It reveals an edit by somebody who did not know of the schedule.
     """
 
     TYPE = "quiz-draft"
@@ -91,6 +93,7 @@ class QuizDraft(RecordContent):
     closes: Timestamp | None = None
     is_on_paper: bool = False
     was_readable: bool = False
+    scheduled_at: Annotated[Timestamp | None, Since(2)] = None
 
 
 class RevealedQuestions(RecordContent):

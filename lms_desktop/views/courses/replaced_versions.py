@@ -111,6 +111,13 @@ class ReplacedVersionsDialog(Dialog):
                     "them in the published quiz."
                 )
             )
+        elif version.is_of_scheduled_quiz:
+            lines.append(
+                _(
+                    "This quiz was scheduled without the other changes to its draft. To include them, open "
+                    "the quiz and schedule it again. If it has been published, make them there."
+                )
+            )
         elif not version.keeps_both:
             lines.append(_("Restoring it undoes the other change. Release a restored grade again."))
         return "\n".join(lines)

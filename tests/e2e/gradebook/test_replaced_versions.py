@@ -19,6 +19,7 @@ from lms_desktop.client.courses import extensions
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.scheme import load_latest_scheme, load_scheme, save_item_rule, store_scheme
 from lms_desktop.client.errors import SchoolOfflineError
+from lms_desktop.client.gradebook import replaced_versions
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.replaced_versions import (
     dismiss_version,
@@ -30,6 +31,7 @@ from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubrics.rubrics import save_rubric
 from lms_desktop.client.overview.dashboard import load_student_overview
 from lms_desktop.client.overview.inbox import InboxKind, load_inbox
+from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.recovery.unsent_work import UnsentWork
 from lms_desktop.client.report_cards.issuing import set_coefficient
 from lms_desktop.client.session import Session
@@ -49,6 +51,7 @@ from tests.support.grades.terms import define_terms
 from tests.support.paper.script_grading import grade
 from tests.support.people.staff import add_co_teacher
 from tests.support.polling import eventually
+from tests.support.quizzes.scheduled_quizzes import SLOT, write_quiz
 
 SCALE = (ScaleStep("Pass", 5000), ScaleStep("Fail", 0))
 
@@ -207,6 +210,7 @@ async def test_an_edit_that_a_flat_clock_battery_dates_too_early_is_offered(
 @async_test
 async def test_saves_in_turn_are_no_conflicts(classroom: Classroom) -> None:
     await add_co_teacher(classroom)
+    assert await replaced_versions.describe_outdated_computers(classroom.instructor) == ""
     course_id = classroom.course
     for number, teacher in enumerate(4 * (classroom.instructor, classroom.admin), 1):
         with patch.object(QuizDraft, "EDITABLE", number % 3 > 0):  # 0.4.0 names no base.
@@ -346,3 +350,14 @@ async def test_a_school_that_is_being_updated_notifies_once_per_item(half_update
     (status,) = (await load_student_overview(student)).statuses
     await mark_assignment_seen(student, status)
     await eventually(is_quiet)
+
+
+@async_test
+async def test_a_school_that_is_being_updated_is_warned_and_can_schedule(half_updated: Laptop) -> None:
+    classroom = half_updated.classroom
+    warning = await replaced_versions.describe_outdated_computers(classroom.instructor)
+    assert "needs updating on: A. " in warning
+    bank, draft = await write_quiz(classroom)
+    await publish_quiz_draft(bank, SLOT, draft, publish_at=await bank.session.now_ms() + DAY_MS // 24)
+    (saved,) = await records.load_records(bank.session, QuizDraft, course=classroom.course)
+    assert saved.content == draft

@@ -23,6 +23,7 @@ from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
+from lms_desktop.client.gradebook.replaced_versions import load_replaced_versions
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.overview.inbox import load_inbox
 from lms_desktop.client.people import people
@@ -444,3 +445,30 @@ async def test_a_scheduled_copy_stays_secret_until_it_opens(classroom: Classroom
     await post_to_course(staff, course=bank.course, item=SLOT, target=target)
     (posted,) = (await load_plan(staff, other)).items
     assert posted.scheduled_at == pytest.approx(opens, abs=60_000)
+
+
+@async_test
+async def test_an_offline_edit_of_a_quiz_that_was_scheduled_meanwhile_is_reported(
+    classroom: Classroom, laptop: Laptop
+) -> None:
+    staff = classroom.instructor
+    bank, draft = await write_quiz(classroom)
+    await save_quiz_draft(bank, SLOT, draft)
+    await laptop.leave()
+    publish_at = await staff.now_ms() + HOUR_MS
+    await publish_quiz_draft(bank, SLOT, draft, publish_at=publish_at)
+    assert await load_replaced_versions(staff) == []
+    edited = replace(draft, text="No calculators.")
+    await save_quiz_draft(ItemBank(await laptop.restart_offline(), bank.course), SLOT, edited)
+    await laptop.sync()
+
+    (version,) = await load_replaced_versions(staff)
+    assert (version.replaced, version.current) == (draft, edited)
+    assert version.is_of_scheduled_quiz
+    assert not version.keeps_both
+
+    await publish_quiz_draft(bank, SLOT, edited, publish_at=publish_at)
+    assert await load_replaced_versions(staff) == []
+    await save_quiz_draft(bank, SLOT, edited)
+    await publish_quiz_draft(bank, SLOT, replace(edited, text="Calculators allowed."))
+    assert await load_replaced_versions(staff) == []

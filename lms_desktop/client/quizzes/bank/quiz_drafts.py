@@ -86,8 +86,11 @@ async def _find_plan_draft(bank: ItemBank, slot: int) -> Draft[Content] | None:
 
 
 async def _save_record(
-    bank: ItemBank, slot: int, draft: QuizDraft, place: Placement | None = None
+    bank: ItemBank, slot: int, draft: QuizDraft, place: Placement | None = None, publish_at: int | None = None
 ) -> WriteResult:
+    draft = replace(draft, scheduled_at=publish_at)
+    if not bank.session.supports(draft):
+        draft = replace(draft, scheduled_at=None)
     if len(draft.text) > limits.MAX_TEXT_LENGTH:
         raise InvalidInputError(
             _("The instructions are too long."), hint=_("Move part of them to a text-only question.")
@@ -227,7 +230,7 @@ async def publish_quiz_draft(
     is_scheduled = plan_draft is not None and plan_draft.row.scheduled_at is not None
     if scheduled_practice or is_scheduled:  # The storage nodes could publish the earlier version meanwhile.
         await require_online(bank.session)
-    await _save_record(bank, slot, draft, place)
+    await _save_record(bank, slot, draft, place, publish_at)
     if plan_draft is not None:
         assert isinstance(plan_draft.content, Assignment)
         selection = draft.students if draft.selected_only else None
