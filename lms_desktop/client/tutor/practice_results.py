@@ -1,7 +1,7 @@
 """Stores and loads the results of practice.
 
 A result is a local autosave until its round ends. Results are then sent in batches, so that nodes see neither
-when each question was answered nor which ones were tried again.
+when each question was answered nor which ones were tried again. `practice_copies` covers a key reset.
 """
 
 import asyncio
@@ -19,6 +19,7 @@ from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError
 from lms_desktop.client.quizzes.attempt import QuizAttempt
 from lms_desktop.client.records import decrypt_records, save_record
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.tutor import practice_copies
 from lms_desktop.client.tutor.mastery import question_skills
 from lms_desktop.school import limits
 from lms_desktop.school.quizzes.practice_results import PADDED_RESULTS_BYTES, PracticeResult, PracticeResults
@@ -37,6 +38,11 @@ class _UnsentResults(Record):
 
     course: Number
     results: tuple[PracticeResult, ...]
+
+    @property
+    def is_only_copy(self) -> bool:
+        """False, because `practice_copies` has one that a key reset does not lock."""
+        return False
 
 
 @dataclass(slots=True)
@@ -64,7 +70,9 @@ def note_result(session: Session, course: int, results: Iterable[PracticeResult]
         token: A random name for the try. It replaces an unsent try with the same name.
     """
     if keeps_results(session):
-        session.local_autosaves.save_soon(_PREFIX + token, _UnsentResults(course, tuple(results)))
+        unsent = _UnsentResults(course, tuple(results))
+        session.local_autosaves.save_soon(_PREFIX + token, unsent)
+        practice_copies.keep_copy_soon(session, course, pack_results(unsent.results), token)
 
 
 class AttemptResults:
@@ -113,6 +121,11 @@ async def send_results(session: Session) -> None:
         return
     await session.wait_for_keys()
     async with session.feature_state(_ResultSendingLock):
+        copies = await practice_copies.list_copies(
+            session
+        )  # First, so that each one's autosave is sent below.
+        if copies:
+            await practice_copies.send_copies_of_earlier_keys(session, copies)
         courses: defaultdict[int, dict[str, _UnsentResults]] = defaultdict(dict)
         for name, unsent in (await session.local_autosaves.load_all(_PREFIX, _UnsentResults)).items():
             courses[unsent.course][name] = unsent
@@ -124,6 +137,8 @@ async def send_results(session: Session) -> None:
                 await _delete_drafts(session, autosaves)  # Each retry would add a rejected entry to the log.
                 raise
             await _delete_drafts(session, autosaves)
+        if copies and not await session.uncommitted_ids():  # A reset would also invalidate what is queued.
+            await practice_copies.delete_copies(copies)
 
 
 async def _send_batches(session: Session, course: int, results: Sequence[PracticeResult]) -> None:

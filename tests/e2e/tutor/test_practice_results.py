@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from unittest.mock import patch
 
+import msgspec
 import pytest
 
 from lms_desktop.assessment.items import QuizItem
@@ -20,7 +21,7 @@ from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import proctoring
 from lms_desktop.client.quizzes.publishing import load_quiz
-from lms_desktop.client.records import decrypt_records, save_record
+from lms_desktop.client.records import decrypt_records, prepare_save, save_record
 from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.session import Role, Session
@@ -34,8 +35,8 @@ from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.audit.audit import AuditFilter, list_audit_entries
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY
-from lms_desktop.school.quizzes.practice_results import PracticeResults
-from lms_desktop.school.records import RecordRow, list_records
+from lms_desktop.school.quizzes.practice_results import PracticeResult, PracticeResults
+from lms_desktop.school.records import RecordAddress, RecordRow, list_records
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
@@ -195,10 +196,7 @@ async def test_results_move_with_the_student_to_another_group(classroom: Classro
 
 @async_test
 async def test_results_are_reported_as_unreadable_until_a_key_reset_is_complete(classroom: Classroom) -> None:
-    number = (await miss_fractions(classroom)).person.number
-    account = next(row for row in await people.list_accounts(classroom.admin) if row.person == number)
-    invitation = await people.reinvite(classroom.admin, person=account)
-    mia = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+    mia = await reset_keys(classroom, await miss_fractions(classroom))
     (review,) = await load_due_reviews(mia)
     assert "cannot be read" in review.problems[0]
     await practise(mia, classroom.course, "Powers", is_correct=True)
@@ -326,3 +324,54 @@ async def test_a_rejected_result_is_reported_once(classroom: Classroom) -> None:
         await practise(mia, classroom.course, "Powers", is_correct=True)
     await send_results(mia)
     assert await class_tallies(classroom.instructor, classroom.course) == {}
+
+
+async def reset_keys(room: Classroom, student: Session) -> Session:
+    account = next(
+        row for row in await people.list_accounts(room.admin) if row.person == student.person.number
+    )
+    invitation = await people.reinvite(room.admin, person=account)
+    return await room.school.first_sign_in(room.school.nodes[0], invitation)
+
+
+@async_test
+async def test_an_unsent_result_survives_a_key_reset(classroom: Classroom) -> None:
+    mia = await miss_fractions(classroom)
+    assert list(mia.user_data.rglob("*.copy")) == []
+    practice = PracticeRound(mia, classroom.course, "", skills=("Powers",))
+    await practice.load()
+    practice.advance(is_correct=True)
+    await mia.local_autosaves.flush()
+    await eventually(lambda: list(mia.user_data.rglob("*.copy")))
+
+    mia = await reset_keys(classroom, mia)
+    with patch("lms_desktop.client.tutor.practice_copies.delete_copies"):  # as after a power cut
+        await send_results(mia)
+    await send_results(mia)
+    await Rewrapper(classroom.instructor).run()
+    assert await own_tallies(mia, classroom.course) == {"Fractions": MISSED, "Powers": RIGHT}
+    assert len(await stored_rows(classroom)) == 2
+    assert list(mia.user_data.rglob("*.copy")) == []
+    assert await mia.local_autosaves.list_locked() == {}
+
+
+@async_test
+async def test_a_planted_copy_is_not_sent_after_a_key_reset(classroom: Classroom) -> None:
+    mia, yusuf = classroom.students
+    batch = PracticeResults((PracticeResult("Powers", 1, 0, 1, True),))
+    address = RecordAddress(classroom.course, 0, mia.person.number, 1)
+    build = await prepare_save(mia, batch, address, None, release=False)
+    command_id = mia.new_command_id()
+    command = build(command_id)
+    other_type = msgspec.structs.replace(command, type="workspace")
+    folder = mia.user_data / "practice" / mia.cluster_id.hex()[:16] / str(mia.person.number)
+    folder.mkdir(parents=True)
+    (folder / "classmate.copy").write_bytes(mia.sign(yusuf.keys, command_id, command).raw)
+    (folder / "thief.copy").write_bytes(mia.sign(mia.keys, command_id, other_type).raw)
+    (folder / "damaged.copy").write_bytes(b"?")
+
+    mia = await reset_keys(classroom, mia)
+    with patch.object(mia, "send") as send:
+        await send_results(mia)
+    send.assert_not_called()
+    assert list(folder.iterdir()) == []
