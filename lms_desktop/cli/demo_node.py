@@ -25,5 +25,5 @@ def main(clock_file: str, arguments: Sequence[str]) -> int:
     if not is_new or options.host != "127.0.0.1" or options.provision is not None:
         print("A demo node can only start a new school on 127.0.0.1.", file=sys.stderr)
         return EXIT_REFUSED
-    clock = Clock(SYSTEM_CLOCK.monotonic_ms, read_clock(Path(clock_file)))
+    clock = Clock(SYSTEM_CLOCK.monotonic_ms, read_clock(Path(clock_file)), SYSTEM_CLOCK.utc_ms)
     return service.run(replace(options, clock=clock))

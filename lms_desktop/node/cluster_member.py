@@ -104,7 +104,9 @@ class ClusterMember:
         LinearizableReads(host, server)
 
         store = BlobStore(local_machine.folder / "blobs", quota_bytes=options.quota_bytes)
-        tutor = TutorService(local_machine, storage.db, store, transport, server, clock.utc_ms)
+        tutor = TutorService(
+            local_machine, storage.db, store, transport, server, clock.present_ms or clock.utc_ms
+        )
         self._app_service = app_service = AppService(
             local_machine, host, server, store, self._open_outbox(), tutor, is_laptop=options.laptop
         )

@@ -13,6 +13,7 @@ from contextlib import closing
 from datetime import date, timedelta
 from itertools import pairwise
 from pathlib import Path
+from unittest.mock import patch
 
 import psutil
 import pytest
@@ -42,6 +43,7 @@ from lms_desktop.client.report_cards.own_cards import load_own_cards
 from lms_desktop.client.report_cards.wording import subject_grade
 from lms_desktop.client.session import Session
 from lms_desktop.client.students.attention import AttentionTracker
+from lms_desktop.client.tutor import tutor
 from lms_desktop.demo.clock import PastClock, read_clock
 from lms_desktop.demo.cluster import find_leader
 from lms_desktop.demo.content import (
@@ -200,6 +202,25 @@ async def test_students_have_asked_the_tutor_and_a_power_cut_only_ends_that(tmp_
         )
         await school.kill(school.nodes[0])
         await school.ask_sample_questions()
+
+
+@pytest.mark.slow
+@pytest.mark.real_kdf
+@async_test
+async def test_the_tutor_takes_a_question_while_the_past_is_being_played(tmp_path: Path) -> None:
+    with closing(WeekSixSchool(tmp_path, ("A",))) as school:
+
+        async def ask(timeline: Timeline) -> None:
+            assert timeline.clock.now_ms() < real_ms() - DAY
+            mia = await open_session(school, "mia")
+            course_id = await find_course(mia, algorithms.COURSE)
+            updates = tutor.ask(mia, course=course_id, conversation=tutor.new_conversation_id(), text="Why?")
+            results.extend([update async for update in updates])
+
+        results: list[tutor.TutorUpdate] = []
+        with patch.object(Timeline, "play", ask):
+            await school.seed(lambda _stage: None)
+        assert isinstance(results[-1], tutor.TutorAnswered), results
 
 
 async def find_course(session: Session, content: Course) -> int:

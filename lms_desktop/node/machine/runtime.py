@@ -15,10 +15,16 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Clock:
-    """Injectable time sources: `monotonic_ms` for deadlines and `utc_ms` (Unix time) for timestamps."""
+    """Injectable time sources: `monotonic_ms` for deadlines and `utc_ms` (Unix time) for timestamps.
+
+    Attributes:
+        present_ms: The real Unix time, if `utc_ms` replays the past, as in the demo. Apps date their
+            questions by the real time, so the tutor must judge them by it.
+    """
 
     monotonic_ms: Callable[[], int]
     utc_ms: Callable[[], int]
+    present_ms: Callable[[], int] | None = None
 
 
 def seconds_to_next_tick(period_s: float) -> float:
