@@ -176,6 +176,16 @@ def test_a_new_notification_is_shown_without_loading_the_dashboard_again(open_ap
     load.assert_not_called()
 
 
+def test_assignments_are_marked_as_new_when_their_notifications_are_grouped(open_app) -> None:
+    mia = open_app("A").sign_in("mia")
+    mia.settle()
+    work = mia.run(dashboard.load_student_overview(mia.window.session)).due[0]
+    group = InboxItem(InboxKind.ASSIGNMENT, 1, "6 assignments", "Algorithms", grouped=(work.assignment,))
+    for items, is_new in (([], False), ([group], True)):
+        mia.page.set_inbox(build_entries(items, Role.STUDENT))
+        assert ("New" in mia.visible_text(mia.find(f"dashboard.due.{work.assignment}"))) == is_new
+
+
 def test_newer_notifications_cannot_hide_those_about_lost_work(open_app) -> None:
     mia = open_app("A").sign_in("mia")
     mia.window.resize(900, 700)  # one column, with the news below the work

@@ -170,6 +170,7 @@ class InboxItem:
         course: Id of the related course, or 0.
         notice: The details of a rejected command, if the notification is about one.
         post: The post to show in the topic `number`.
+        grouped: The `number` of each item that a group stands for.
     """
 
     kind: InboxKind
@@ -182,6 +183,7 @@ class InboxItem:
     student: int | None = None
     notice: RejectionNotice | None = None
     post: int | None = None
+    grouped: tuple[int, ...] = ()
 
 
 async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
@@ -278,7 +280,8 @@ def _group_by_course(items: Sequence[InboxItem], title: Callable[[int], str]) ->
         courses.setdefault(item.course, []).append(item)
     for course, group in courses.items():
         if (n := len(group)) > MAX_UNGROUPED:
-            courses[course] = [replace(group[0], title=title(n).format(n=n), number=0)]
+            numbers = tuple(item.number for item in group)
+            courses[course] = [replace(group[0], title=title(n).format(n=n), number=0, grouped=numbers)]
     return [item for group in courses.values() for item in group]
 
 

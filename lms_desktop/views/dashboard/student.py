@@ -135,7 +135,8 @@ class StudentDashboard(DashboardPage):
 
     def _is_new(self, work: SubmissionStatusRow) -> bool:
         kinds = (InboxKind.ASSIGNMENT, InboxKind.DISCUSSION)
-        announced = {entry.item.number for entry in self._inbox if entry.item.kind in kinds}
+        items = (entry.item for entry in self._inbox if entry.item.kind in kinds)
+        announced = {number for item in items for number in item.grouped or (item.number,)}
         return work.assignment in announced and not work.needs_resubmission
 
     def _build_to_do_row(self, item: SubmissionStatusRow | DueReview) -> RowButton:

@@ -55,6 +55,13 @@ PROBLEM_MESSAGES = {
 }
 
 
+def _next_step(problem: str) -> str:
+    """Say what to do about a key of `PROBLEM_MESSAGES`, unless its message does."""
+    if problem in ("empty", "damaged"):
+        return _("If it is yours, save it again. Otherwise ask its author for another copy.")
+    return "" if problem == "legacy" else _("Open it in another program to see it.")
+
+
 class PdfViewer(QWidget):
     """A paginated document with its toolbar. Page numbers are 1-based, also in `page_changed(int)`."""
 
@@ -250,9 +257,8 @@ class PdfViewer(QWidget):
             self._stack.layout().activate()  # settle the width before any page is rendered
         else:
             title = self._document.name or _("This PDF cannot be displayed")
-            self.show_placeholder(
-                title, _(PROBLEM_MESSAGES[result.problem]), offer_external=result.problem != "empty"
-            )
+            detail = f"{_(PROBLEM_MESSAGES[result.problem])} {_next_step(result.problem)}".strip()
+            self.show_placeholder(title, detail, offer_external=result.problem != "empty")
         if had_focus:
             self._stack.currentWidget().setFocus()
         self._update_controls()

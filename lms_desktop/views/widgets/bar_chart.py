@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from PySide6.QtCore import QEvent, QRect, QSize, Qt, Signal
-from PySide6.QtGui import QColor, QHelpEvent, QMouseEvent, QPainter, QPaintEvent
+from PySide6.QtGui import QColor, QFontMetrics, QHelpEvent, QMouseEvent, QPainter, QPaintEvent
 from PySide6.QtWidgets import QLabel, QSizePolicy, QToolTip
 
 from lms_desktop.i18n import _
@@ -17,6 +17,7 @@ from lms_desktop.views.widgets.theme import theme
 MAX_BAR_WIDTH = 48
 MIN_HEIGHT = 170
 MIN_LABEL_WIDTH = 36  # pixels below which an elided label would say nothing
+MAX_LABEL_LINES = 3
 BAR_RADIUS = 3
 
 
@@ -83,6 +84,18 @@ def paint_bars(painter: QPainter, area: QRect, bars: Sequence[Bar], maximum: int
     return boxes
 
 
+def wrap_label(text: str, metrics: QFontMetrics, width: int) -> list[str]:
+    """Break text at spaces into at most `MAX_LABEL_LINES` lines of `width` pixels, and elide what is left."""
+    lines: list[str] = []
+    for word in text.split():
+        is_last = len(lines) == MAX_LABEL_LINES
+        if lines and (is_last or metrics.horizontalAdvance(f"{lines[-1]} {word}") <= width):
+            lines[-1] += f" {word}"
+        else:
+            lines.append(word)
+    return [metrics.elidedText(line, Qt.TextElideMode.ElideRight, width) for line in lines]
+
+
 class BarChart(QLabel):
     """Vertical bars with values above and labels below. Emits `clicked` with a bar's position.
 
@@ -137,9 +150,12 @@ class BarChart(QLabel):
             slot = QSize(self.width() // len(self.bars), metrics.height() + 4)
             has_values = all(metrics.horizontalAdvance(bar.value_text) <= slot.width() for bar in self.bars)
             has_labels = slot.width() >= MIN_LABEL_WIDTH
-            area = self.rect().adjusted(0, slot.height(), 0, -slot.height() if has_labels else -1)
+            labels = [wrap_label(bar.label, metrics, slot.width() - 2) for bar in self.bars]
+            labels_height = 4 + metrics.height() * max(map(len, labels)) if has_labels else 1
+            area = self.rect().adjusted(0, slot.height(), 0, -labels_height)
             centre = Qt.AlignmentFlag.AlignCenter
-            for bar, box in zip(self.bars, paint_bars(painter, area, self.bars, self._maximum), strict=True):
+            boxes = paint_bars(painter, area, self.bars, self._maximum)
+            for bar, box, lines in zip(self.bars, boxes, labels, strict=True):
                 left = box.center().x() + 1 - slot.width() // 2
                 if has_values:
                     painter.setPen(QColor(theme.palette.text if bar.value else theme.palette.muted))
@@ -147,6 +163,8 @@ class BarChart(QLabel):
                     painter.drawText(above, centre, displayed(bar.value_text))
                 if has_labels:
                     painter.setPen(QColor(theme.palette.muted))
-                    text = metrics.elidedText(bar.label, Qt.TextElideMode.ElideRight, slot.width() - 2)
-                    below = QRect(left, area.bottom() + 2, slot.width(), slot.height())
-                    painter.drawText(below, centre, displayed(text))
+                    for number, line in enumerate(lines):
+                        top = area.bottom() + 2 + number * metrics.height()
+                        painter.drawText(
+                            QRect(left, top, slot.width(), slot.height()), centre, displayed(line)
+                        )

@@ -130,3 +130,4 @@ async def test_many_new_items_are_grouped_by_course() -> None:
         ("6 new or updated materials", 0, class_.course),
         ("7 new assignments", 0, class_.course),
     }
+    assert sorted(len(set(item.grouped)) for item in await load_inbox(session)) == [6, 7]

@@ -107,6 +107,7 @@ def test_invalid_pdf_shows_error_and_next_file_opens(
     run(reader.open_bytes(data))
     assert reader.problem.isVisible()
     assert "cannot be displayed" in reader.problem.title.text()
+    assert reader.problem.message.text().endswith(("for another copy.", "another program to see it."))
     assert not find(reader, "reader.zoom_in").isEnabled()
     run(reader.open_bytes(pdf))
     run.until(lambda: reader.view.isVisible() and find(reader, "reader.zoom_in").isEnabled())
