@@ -188,10 +188,17 @@ async def read_saved(
     query = GetValues(kind.TYPE, row.assignment, student)
     is_work = kind.TYPE in (WORKSPACE_TOPIC, TYPED_ANSWER_TOPIC)
     values, is_complete = await read_replicas(session, query, thorough=thorough, with_quarantined=is_work)
+    return await decrypt_saved(session, row, kind, values, is_complete)
+
+
+async def decrypt_saved(
+    session: Session, row: AssignmentRow, kind: type[V], values: list[ReceivedValue], is_complete: bool
+) -> SavedValues[V]:
+    """Decrypt an assignment's values among those that `read_replicas` returned for the topic of `kind`."""
     saved: SavedValues[V] = SavedValues([], [], set(), is_complete)
     for received in values:
         value = received.value
-        if value.ciphertext:  # A freed slot has none.
+        if value.subject == row.assignment and value.ciphertext:  # A freed slot has no ciphertext.
             context = _context(kind.TYPE, row.course, row.assignment, value.author)
             try:
                 item = decode(_EncryptedValue, value.ciphertext, limit=MAX_VALUE_BYTES)

@@ -9,8 +9,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import chain, takewhile
 
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
+from lms_desktop.client.courses.class_answers import load_unread_replies, load_visible_answers
 from lms_desktop.client.courses.course import get_course, list_courses
 from lms_desktop.client.courses.sources import Source, SourceRows, build_source, list_documents, to_citation
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
@@ -23,13 +24,14 @@ from lms_desktop.client.keys.encryption import (
     Recipient,
     encrypt_item,
 )
-from lms_desktop.client.session import CommandRef, Session, WriteResult
+from lms_desktop.client.session import CommandRef, Role, Session, WriteResult
 from lms_desktop.client.tutor import conversations
 from lms_desktop.client.tutor.conversations import to_transcript_entries, to_transcript_quotes
 from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.locales import printout_language
 from lms_desktop.school import deadlines, limits
+from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.messages import threads as school_threads
@@ -106,6 +108,7 @@ class MessageThread:
         conversation: The tutor conversation that the student linked to the question.
         is_staff: The user teaches the whole course, so may publish a class answer to a student's question.
         quiz_item: The index of the quiz question that the student reported, if any.
+        is_for_selected: For staff, the thread is about work for selected students.
     """
 
     summary: ThreadSummary
@@ -113,6 +116,7 @@ class MessageThread:
     conversation: tuple[Exchange, ...]
     is_staff: bool
     quiz_item: int | None = None
+    is_for_selected: bool = False
 
 
 class PublishedAnswer(ClassAnswerRow):
@@ -184,7 +188,9 @@ async def load_thread(session: Session, *, question: int) -> MessageThread:
     posts.sort(key=lambda post: post.posted_ms)
     is_staff = row.student != session.person.number and (await get_course(session, row.course)).is_staff
     quiz_item = decrypted[0].quiz_item if isinstance(decrypted[0], QuestionContent) else None
-    return MessageThread(summary, tuple(posts), exchanges, is_staff, quiz_item)
+    work = await session.query(get_assignment, row.assignment) if is_staff and row.assignment else []
+    is_for_selected = any(each.content.selected_only for each in work)
+    return MessageThread(summary, tuple(posts), exchanges, is_staff, quiz_item, is_for_selected)
 
 
 def unread_items(thread: MessageThread) -> list[int]:
@@ -205,7 +211,7 @@ async def list_class_answers(session: Session, *, course: int | None = None) -> 
 
 
 async def _load_class_answers(session: Session, course: int) -> list[PublishedAnswer]:
-    rows = await session.query(school_threads.list_class_answers, course, session.person.number)
+    rows = await load_visible_answers(session, course)
     has_citations = any(row.pages for row in rows)
     documents_by_id = await _load_documents(session, course) if has_citations else {}
     return [
@@ -222,6 +228,8 @@ async def count_unsent(session: Session) -> int:
 async def load_counts(session: Session) -> MessageCountsRow:
     """Return the user's numbers of unread replies and unanswered questions."""
     (row,) = await session.query(get_message_counts, session.person.number)
+    if row.unread and session.person.role is Role.STUDENT:
+        return replace(row, unread=len(await load_unread_replies(session)))
     return row
 
 
@@ -307,7 +315,9 @@ async def publish_class_answer(
     text: str,
     pages: Sequence[Source] = (),
 ) -> WriteResult:
-    """Publish an unencrypted answer to everyone in a course. Fails as `ask_instructor` does.
+    """Publish an unencrypted answer to the students who have `assignment`, or else to all.
+
+    Fails as `ask_instructor` does.
 
     Args:
         question: The thread that this answers, if any. Its author is not shown to the class.

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from lms_desktop.client.audit.retention import load_retention_reminder
 from lms_desktop.client.class_setup.class_teachers import is_run_by_one_person
 from lms_desktop.client.courses.announcements import list_recent_announcements
+from lms_desktop.client.courses.class_answers import load_unread_replies
 from lms_desktop.client.courses.overrides import Overrides, load_accommodations, load_overrides
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
 from lms_desktop.client.grading.grading_list import load_grading_list
@@ -32,7 +33,7 @@ from lms_desktop.school.courses.materials import MaterialRow, list_unread_materi
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.grading.rewrap import PendingRewrapRow
-from lms_desktop.school.messages.threads import ReplyRow, list_unread_replies
+from lms_desktop.school.messages.threads import ReplyRow
 from lms_desktop.school.people.people import list_people, list_signing_keys_of
 from lms_desktop.school.submissions.submission_status import (
     GradingSummaryRow,
@@ -156,12 +157,12 @@ async def load_student_overview(
     user_id = session.person.number
     now = await session.now_ms()
     materials = await session.query(list_unread_materials, user_id)
-    replies = await session.query(list_unread_replies, user_id)
     announcements = await list_recent_announcements(session, shown_announcement_ids)
     rewraps = await list_pending_rewraps(session, CURRENT_COURSES)
     overrides = await load_overrides(
         session, CURRENT_COURSES
     )  # Last, because it may wait for key derivation.
+    replies = await load_unread_replies(session)
     accommodations = overrides.accommodations
     statuses = await session.query(list_student_statuses, user_id, accommodations, scope=CURRENT_COURSES)
     return StudentOverview(

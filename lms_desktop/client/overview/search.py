@@ -10,6 +10,7 @@ from enum import StrEnum
 
 from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.client.courses.announcements import list_own_announcements
+from lms_desktop.client.courses.class_answers import load_visible_answers
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.keys.encryption import PostContent, QuestionContent
@@ -20,7 +21,6 @@ from lms_desktop.school.courses.materials import list_materials
 from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.messages.threads import (
     ThreadRow,
-    list_class_answers,
     list_posts_in,
     list_student_threads,
     list_threads,
@@ -240,7 +240,7 @@ async def _message_entries(session: Session, course: CourseRow) -> list[SearchEn
     """Return a course's shared answers and, for its staff, the students' questions."""
     entries = [
         _entry(SearchKind.ANSWER, row.answer, course, row.title, row.text)
-        for row in await session.query(list_class_answers, course.course, session.person.number)
+        for row in await load_visible_answers(session, course.course)
     ]
     if course.teaches:
         rows = await session.query(list_threads, course.course, session.person.number)

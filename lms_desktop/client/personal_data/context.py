@@ -5,6 +5,7 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from typing import Any, Generic, TypeVar
 
+from lms_desktop.client.autosaves.latest_values import ReceivedValue
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.download import safe_relative_paths
 from lms_desktop.client.personal_data.archive import ArchiveChapter, ArchiveEntry, PersonalArchive
@@ -16,6 +17,8 @@ from lms_desktop.school.encrypted_items import ItemPlaintext
 from lms_desktop.school.paper.scripts import Script
 
 C = TypeVar("C", bound=ItemPlaintext)
+StudentAutosaves = Mapping[str, tuple[list[ReceivedValue], bool]]
+"""By topic, a student's synced autosaves in all courses, and whether a storage node answered."""
 
 
 def format_archive_time(time_ms: int | None, zone: str) -> str:
@@ -48,6 +51,7 @@ class StudentCourseExport:
     student: int
     course: int
     assignments: Mapping[int, AssignmentRow]
+    autosaves: StudentAutosaves
     items: list[PersonalItem[Any]] = field(default_factory=list)
     workspace_files: set[tuple[int, FileEntry]] = field(default_factory=set)
 

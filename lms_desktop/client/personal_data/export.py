@@ -12,7 +12,11 @@ from lms_desktop.client.courses.course import get_course, list_courses
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.personal_data import sections
 from lms_desktop.client.personal_data.archive import ArchiveChapter, PersonalArchive, write_archive
-from lms_desktop.client.personal_data.context import StudentCourseExport, format_archive_time
+from lms_desktop.client.personal_data.context import (
+    StudentAutosaves,
+    StudentCourseExport,
+    format_archive_time,
+)
 from lms_desktop.client.personal_data.items import export_items
 from lms_desktop.client.quizzes.attempt import find_running_exam
 from lms_desktop.client.report_cards.corrected_cards import list_terms_with_newer_grades
@@ -76,10 +80,13 @@ async def export_student_data(
     async with write_archive(destination, _("Data about {name}").format(name=person.name)) as archive:
         archive.on_progress = on_progress
         await _add_notes(session, archive, student)
+        autosaves = await sections.read_student_autosaves(session, student)
         for row in await session.query(list_personal_courses, student):
             course = await get_course(session, row.course)
             with archive.reading(course.content.title):
-                await _export_course(session, archive, student, course, course_content=course_content)
+                await _export_course(
+                    session, archive, student, course, autosaves, course_content=course_content
+                )
         with archive.reading(_("Academic transcript")):
             await _export_transcript(session, archive, student)
         if is_own or session.person.role is Role.ADMINISTRATOR:
@@ -116,13 +123,19 @@ async def _add_notes(session: Session, archive: PersonalArchive, student: int) -
 
 
 async def _export_course(
-    session: Session, archive: PersonalArchive, student: int, course: CourseRow, *, course_content: bool
+    session: Session,
+    archive: PersonalArchive,
+    student: int,
+    course: CourseRow,
+    autosaves: StudentAutosaves,
+    *,
+    course_content: bool,
 ) -> None:
     if student != session.person.number:
         await _require_course_key(session, course)
     chapter = archive.add_chapter(course.content.title)
     assignments = {row.assignment: row for row in await session.query(list_assignments, course.course)}
-    export = StudentCourseExport(session, archive, chapter, student, course.course, assignments)
+    export = StudentCourseExport(session, archive, chapter, student, course.course, assignments, autosaves)
     steps = [
         (_("Grades"), sections.export_totals),
         (_("Submissions"), export_items),

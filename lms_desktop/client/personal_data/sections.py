@@ -1,7 +1,11 @@
 """Exports the data that `items` does not cover: totals, class-wide records, autosaves and course content."""
 
+import asyncio
+
 from lms_desktop.client.attendance.register import load_register, mark_label
-from lms_desktop.client.autosaves.synced_autosaves import read_saved
+from lms_desktop.client.autosaves.latest_values import read_replicas
+from lms_desktop.client.autosaves.synced_autosaves import decrypt_saved
+from lms_desktop.client.courses.class_answers import load_visible_answers
 from lms_desktop.client.courses.images import read_image
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.courses.plan import load_plan
@@ -10,8 +14,9 @@ from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.gradebook.explanation import explain_items, format_result, format_total
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.personal_data.archive import ArchiveEntry
-from lms_desktop.client.personal_data.context import StudentCourseExport
+from lms_desktop.client.personal_data.context import StudentAutosaves, StudentCourseExport
 from lms_desktop.client.personal_data.items import add_workspace_files
+from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.answer_autosaves import TypedAnswer
 from lms_desktop.client.tutor.conversations import (
     decrypt_exchanges_as_staff,
@@ -20,12 +25,12 @@ from lms_desktop.client.tutor.conversations import (
 )
 from lms_desktop.client.workspaces.state import WorkspaceState
 from lms_desktop.i18n import _
+from lms_desktop.protocol.latest_values import GetValues
 from lms_desktop.school.audit.personal_data import list_overrides_before_key, list_personal_scans
 from lms_desktop.school.courses.announcements import list_announcements
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.courses.materials import list_materials
 from lms_desktop.school.limits import MAX_ANNOUNCEMENTS_PER_QUERY
-from lms_desktop.school.messages.threads import list_class_answers
 from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.school.tutor.tutor import ExchangeRow, list_author_exchanges
 from lms_desktop.text.markdown import IMAGE_URL, content_to_html
@@ -87,6 +92,16 @@ async def export_tutor(export: StudentCourseExport) -> None:
                     entry.add(source, quotation)
 
 
+async def read_student_autosaves(session: Session, student_id: int) -> StudentAutosaves:
+    """Read the autosaves of all assignments together, because each read waits for replicas that are off."""
+    topics = (TypedAnswer.TYPE, WorkspaceState.TYPE)
+    reads = (
+        read_replicas(session, GetValues(topic, 0, student_id), thorough=False, with_quarantined=True)
+        for topic in topics
+    )
+    return dict(zip(topics, await asyncio.gather(*reads), strict=True))
+
+
 async def export_saved_work(export: StudentCourseExport) -> None:
     """Add the synced autosaves of typed answers and workspaces."""
     for row in export.assignments.values():
@@ -96,12 +111,12 @@ async def export_saved_work(export: StudentCourseExport) -> None:
 
 
 async def _export_autosaves(export: StudentCourseExport, row: AssignmentRow) -> None:
-    answers = await read_saved(export.session, row, TypedAnswer, export.student)
+    answers = await decrypt_saved(export.session, row, TypedAnswer, *export.autosaves[TypedAnswer.TYPE])
     for _received, answer in (*answers.values, *answers.quarantined):
         if answer.text:
             entry = export.chapter.add_entry(_("Saved work"), row.content.title)
             entry.add(export.time(answer.time), answer.text)
-    states = await read_saved(export.session, row, WorkspaceState, export.student)
+    states = await decrypt_saved(export.session, row, WorkspaceState, *export.autosaves[WorkspaceState.TYPE])
     for _received, state in (*states.values, *states.quarantined):
         entry = export.chapter.add_entry(_("Saved work"), row.content.title)
         entry.add(_("Saved"), export.time(state.time))
@@ -146,7 +161,7 @@ async def export_course_content(export: StudentCourseExport) -> None:
     for row in announcements:
         entry = export.chapter.add_entry(_("Announcements"), row.content.title)
         await _add_text(export, entry, row.timestamp, row.content.text)
-    for answer in await session.query(list_class_answers, export.course, export.student):
+    for answer in await load_visible_answers(session, export.course):
         entry = export.chapter.add_entry(_("Announcements"), answer.title)
         await _add_text(export, entry, answer.timestamp, answer.text)
     shown = {item.row.record for item in (await load_plan(session, export.course)).items}

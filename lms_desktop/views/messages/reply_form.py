@@ -14,6 +14,7 @@ from PySide6.QtWidgets import QRadioButton, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.courses import sources as sources_api
+from lms_desktop.client.courses.class_answers import describe_selected_readers
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.messages import threads as api
@@ -181,9 +182,9 @@ class ReplyForm(Card):
             self.error_banner.set_message("")
             self._pages.clear()
             self._show_pages()
-            self._on_audience()
             self._autosave = FormAutosave(self, self._context, f"reply/{thread.summary.question}")
             self.body.insertWidget(self.body.indexOf(self.text) + 1, self._autosave.notice)
+        self._on_audience()  # The work's audience can change while the thread is open.
         self._on_edit()
 
     def clear_thread(self) -> None:
@@ -222,17 +223,25 @@ class ReplyForm(Card):
         if summary is None or not self._is_staff:
             self._audience.hide()
             return
-        self._audience.setText(
-            _(
-                "Everyone in “{course_title}” will see the question above and your answer. The student's "
-                "name is hidden, so make sure the wording does not identify them."
-            ).format(course_title=summary.course_title)
-            if public
-            else _("Only {name} and the staff of “{course_title}” can read this.").format(
+        self._audience.setText(self._describe_readers(summary, is_public=public))
+        self._audience.show()
+
+    @property
+    def _is_for_selected(self) -> bool:
+        return self._thread is not None and self._thread.is_for_selected
+
+    def _describe_readers(self, summary: ThreadSummary, *, is_public: bool) -> str:
+        if not is_public:
+            return _("Only {name} and the staff of “{course_title}” can read this.").format(
                 name=summary.name, course_title=summary.course_title
             )
-        )
-        self._audience.show()
+        if self._is_for_selected:
+            readers = describe_selected_readers(self._session, summary.assignment_title)
+            return readers + " " + _("Make sure that the wording does not identify the student.")
+        return _(
+            "Everyone in “{course_title}” will see the question above and your answer. The student's "
+            "name is hidden, so make sure the wording does not identify them."
+        ).format(course_title=summary.course_title)
 
     def _start_draft(self) -> None:
         self.error_banner.set_message("")
@@ -306,7 +315,7 @@ class ReplyForm(Card):
                 text=text,
                 pages=pages,
             )
-            success_text = _("Answer sent to the class")
+            success_text = _("Answer shared") if self._is_for_selected else _("Answer sent to the class")
         else:
             send = partial(api.post_reply, self._session, question=summary.question, text=text, pages=pages)
             success_text = (

@@ -4,6 +4,7 @@ from collections import Counter
 
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.client.courses.class_answers import describe_selected_readers
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.messages.threads import publish_class_answer
@@ -47,16 +48,16 @@ class ClassAnswerDialog(Dialog):
         self.about.elide_to(20)
         about_field = form_field(_("A&bout"), self.about)
         asked = Counter(" ".join(exchange.question.split()) for exchange in group.exchanges)
-        readers = _("Everyone in the course can read your question and answer in Messages.")
-        if self._session.supports(DocumentKind.CLASS_ANSWER):
-            readers += " " + _("The tutor quotes the answer under your name.")
+        self._for_selected: set[int] = set()
+        self.readers = label("", "small", wrap=True)
+        self.about.currentIndexChanged.connect(lambda _index: self._show_readers())
         self.add(
             label(_("Students asked, in private"), "small"),
             *(ElidedLabel(question) for question, _count in asked.most_common(MAX_QUESTIONS_SHOWN)),
             form_field(_("&Question shown to the class"), self.question),
             form_field(_("&Answer"), self.text),
             about_field,
-            label(readers, "small", wrap=True),
+            self.readers,
         )
         assignments = Counter(exchange.assignment for exchange in group.exchanges)
         if set(assignments) == {None}:
@@ -77,9 +78,20 @@ class ClassAnswerDialog(Dialog):
                 self.about.addItem(_("Whole course"), None)
             else:
                 row = await get_assignment(self._session, assignment)
+                if row.content.selected_only:
+                    self._for_selected.add(assignment)
                 if not row.archived:
                     self.about.addItem(row.content.title, assignment)
         self.submit_button.setEnabled(True)
+
+    def _show_readers(self) -> None:
+        if self.about.currentData() in self._for_selected:
+            text = describe_selected_readers(self._session, self.about.currentText())
+        else:
+            text = _("Everyone in the course can read your question and answer in Messages.")
+        if self._session.supports(DocumentKind.CLASS_ANSWER):
+            text += " " + _("The tutor quotes the answer under your name.")
+        self.readers.setText(text)
 
     async def _publish(self) -> None:
         question = " ".join(self.question.text().split())
@@ -93,4 +105,6 @@ class ClassAnswerDialog(Dialog):
             title=question,
             text=self.text.toPlainText(),
         )
-        await notify_done(self._session, self.messages, _("Answer sent to the class"))
+        is_for_selected = self.about.currentData() in self._for_selected
+        text = _("Answer shared") if is_for_selected else _("Answer sent to the class")
+        await notify_done(self._session, self.messages, text)

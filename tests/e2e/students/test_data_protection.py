@@ -31,11 +31,12 @@ from lms_desktop.client.grading.release.grade_release import preview_release, re
 from lms_desktop.client.messages.threads import ask_instructor
 from lms_desktop.client.people import people
 from lms_desktop.client.personal_data.export import export_student_data
+from lms_desktop.protocol.latest_values import ListValueReplicas
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.audit.audit import list_erasable_entries
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.people.people import PersonSetActive
-from tests.e2e.lab import Classroom, submit_file
+from tests.e2e.lab import Classroom, new_assignment, submit_file
 from tests.support.async_tests import async_test
 from tests.support.courses.attendance import mark_lesson
 from tests.support.files.archives import export_archive
@@ -288,3 +289,20 @@ async def test_cluster_time_that_ran_ahead_makes_nobody_overdue(classroom: Class
     await leave(admin, [classroom.students[0].person.number])
     with patch.object(admin, "now_ms", return_value=2 * await admin.now_ms()):
         assert await load_overdue_leavers(admin) == []
+
+
+@async_test
+async def test_an_export_does_not_wait_for_replicas_once_per_assignment(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    mia = classroom.students[0]
+
+    async def count_reads() -> int:
+        with patch.object(mia.link, "call", wraps=mia.link.call) as call:
+            assert (await export_archive(mia, mia.person.number, tmp_path)).omissions == []
+        return sum(isinstance(each.args[0], ListValueReplicas) for each in call.call_args_list)
+
+    before = await count_reads()
+    for _number in range(3):
+        await new_assignment(classroom)
+    assert await count_reads() == before > 0

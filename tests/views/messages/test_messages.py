@@ -9,7 +9,9 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QLabel, QPushButton, QScrollBar
 
+from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.messages import threads as api
+from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.messages.threads import ThreadState
 from lms_desktop.views.messages.thread_view import ThreadView
 from tests.views import sample_conversations
@@ -127,6 +129,19 @@ def test_a_private_message_is_not_prefilled_for_the_class(mia: Actor, omar: Acto
     omar.press("staff_questions.send")
     omar.wait_for_text("Enter the question to show to the class.")
     assert omar.page.thread_view.current.summary.state is ThreadState.UNANSWERED
+
+
+def test_the_instructor_is_told_when_only_selected_students_get_an_answer(mia: Actor, omar: Actor) -> None:
+    student = mia.window.session
+    course_id = load_course(mia).row.course
+    work = mia.run(student.query(list_assignments, course_id))[0]
+    omar.run(assign_to(omar.window.session, assignment=work.assignment, students=[student.person.number]))
+    asked = mia.run(api.ask_instructor(student, course=course_id, assignment=work.assignment, text="When?"))
+    navigate(omar, "staff_questions")
+    select_thread(omar, asked.record_id)
+    omar.find("staff_questions.to_class").click()
+    assert f"Only the students who were given “{work.content.title}”" in omar.visible_text()
+    assert "Everyone in" not in omar.visible_text()
 
 
 def test_shared_answer_uses_reworded_question_and_hides_author(mia: Actor, omar: Actor, open_app) -> None:
