@@ -19,6 +19,7 @@ from lms_desktop.client.discussions.topics import load_discussion
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.files.local_autosaves import SavedText
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.replaced_versions import load_replaced_versions
 from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
@@ -38,12 +39,15 @@ from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.school.audit.retention import get_retention
+from lms_desktop.school.courses.announcements import list_announcement_readers
+from lms_desktop.school.courses.assignments import list_unseen_assignments
 from lms_desktop.school.machines.lifecycle import RulesUpgrade
 from lms_desktop.school.paper.scripts import Script
+from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import RECORD_TYPES
 from lms_desktop.school.rules import COMMAND_SPECS, active_rules_version
 from lms_desktop.trust.envelope import Envelope, ErasedPayload, decode_payload
-from lms_desktop.wire import encode
+from lms_desktop.wire import added_fields, decode, encode
 
 RELEASES = Path(__file__).parents[1] / "releases"
 ARCHIVE_FILE, EXPECTED_FILE = "school.zip", "expected.json"
@@ -83,6 +87,7 @@ async def observe(node: DemoNode, golden: GoldenSchool) -> dict[str, Any]:
         | await _graded_work(staff, student, golden.ids)
         | await _unfinished_work(student, golden.ids)
         | await _class_records(staff, student, golden.ids)
+        | await _changes_and_dialogues(staff, student, golden.ids)
     )
     for reader, session in {"staff": staff, "student": student}.items():
         book = await load_gradebook(session, course=golden.ids["course"])
@@ -189,6 +194,25 @@ async def _class_records(staff: Session, student: Session, ids: dict[str, int]) 
     return seen
 
 
+async def _changes_and_dialogues(staff: Session, student: Session, ids: dict[str, int]) -> dict[str, Any]:
+    if "renamed" not in ids:  # The story of 0.4.0 has none of this.
+        return {}
+    unread = await student.query(list_unseen_assignments, student.person.number)
+    readers = await staff.query(list_announcement_readers, ids["corrected announcement"])
+    exchanges = await list_course_exchanges(staff, course=ids["course"])
+    quiz_drafts = await load_records(staff, QuizDraft, course=ids["course"])
+    return {
+        "scheduled quizzes": [each.content.scheduled_at for each in quiz_drafts if each.content.scheduled_at],
+        "unread again": [row.change.name for row in unread if row.assignment == ids["renamed"]],
+        "read before the edit": [row.username for row in readers if row.read and not row.current],
+        "replaced versions": [each.row.type for each in await load_replaced_versions(staff, ids["course"])],
+        "dialogue turns": [len(exchange.turns) for exchange in exchanges],
+        "quoted instructors": [
+            source.author for each in exchanges for source in each.sources if source.author
+        ],
+    }
+
+
 async def _unfinished_work(student: Session, ids: dict[str, int]) -> dict[str, Any]:
     await asyncio.to_thread(working_copies.restore, student)
     edited = {file.name: _hash(file.path.read_bytes()) for file in working_copies.list_edited_files(student)}
@@ -206,15 +230,29 @@ async def _unfinished_work(student: Session, ids: dict[str, int]) -> dict[str, A
     }
 
 
+def _list_used_additions(envelope: Envelope) -> set[str]:
+    """Return the command's fields that have `Since` and are set, as "Command.field"."""
+    kind = COMMAND_SPECS[envelope.kind].command
+    return {
+        f"{kind.__name__}.{name}"
+        for name, added in added_fields(kind).items()
+        if getattr(decode(kind, envelope.body), name) != added.default
+    }
+
+
 def find_uncovered(storage: LogStorage, golden: GoldenSchool) -> list[str]:
     """Name what the school's rules version has, but the school does not use."""
     db, rules = storage.db, active_rules_version(storage.db)
     accepted, rejected = set[int](), set[int]()
+    used_fields = set[str]()
     for index, code in db.execute("SELECT idx, code FROM ledger_outcomes WHERE length(envelope)").fetchall():
         entry = storage.entry(index)
         assert entry is not None
         if ErasedPayload.parse(entry.payload) is None:
-            (rejected if code else accepted).add(Envelope.parse(decode_payload(entry.payload)[0]).kind)
+            envelope = Envelope.parse(decode_payload(entry.payload)[0])
+            (rejected if code else accepted).add(envelope.kind)
+            if not code:
+                used_fields |= _list_used_additions(envelope)
     accepted |= rejected & {RulesUpgrade.KIND}  # A new school already has the latest rules.
     scored = {kind for scores in golden.seen["quiz scores"].values() for kind in scores}
     is_covered = {
@@ -222,6 +260,12 @@ def find_uncovered(storage: LogStorage, golden: GoldenSchool) -> list[str]:
             spec.command.__name__: kind in accepted
             for kind, spec in COMMAND_SPECS.items()
             if spec.rules[0][0] <= rules
+        },
+        **{
+            f"{spec.command.__name__}.{name}": f"{spec.command.__name__}.{name}" in used_fields
+            for spec in COMMAND_SPECS.values()
+            for name, added in added_fields(spec.command).items()
+            if added.version <= rules
         },
         **{
             name: golden.seen.get(f"records: {name}")

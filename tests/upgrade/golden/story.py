@@ -1,4 +1,4 @@
-"""What happens in a golden school. It must use every command, record type and question type.
+"""What happens in a golden school. It must use every command, added field, record type and question type.
 
 Due dates are in the past or absent wherever they count, so that grades do not depend on today's date.
 """
@@ -112,6 +112,7 @@ from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, to_local
 from lms_desktop.school.gradebook.gradebook import (
     FINAL_OVERRIDE,
     FinalOverride,
+    ManualColumn,
 )
 from lms_desktop.school.grading.rewrap import RewrapRequest
 from lms_desktop.school.home_access.devices import DeviceKind, DeviceRenew
@@ -136,7 +137,16 @@ from lms_desktop.school.year_archives import FINGERPRINT_BYTES, YearFilesAttach,
 from lms_desktop.trust.devices import DeviceKey
 from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.primitives import EncryptionKey, SigningKey, random_bytes
-from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, TutorAnswer, TutorQuestion
+from lms_desktop.trust.tutor_messages import (
+    AnswerStatus,
+    DialogueTurn,
+    QuotedPassage,
+    SignedTurn,
+    StudyKind,
+    StudyTask,
+    TutorAnswer,
+    TutorQuestion,
+)
 from lms_desktop.wire import encode
 from tests.e2e import lab
 from tests.e2e.home_access.devices import enable_access
@@ -203,6 +213,8 @@ class Story:
         await self._correct_practice_quiz()
         await self._practise()
         await self._leave_work_unfinished()
+        await self._change_what_was_read()
+        await self._edit_an_old_copy()
         await self._take_quiz_with_extra_time()
         await self._weigh_terms()
         await self._sign_report_cards()
@@ -475,15 +487,31 @@ class Story:
         await moderation.set_muted(staff, assignment=topic, student=self.yusuf.person.number, muted=True)
 
     async def _ask_tutor(self) -> None:
-        """Sign the answer in the node's place, so that no model is needed."""
+        """Mia's first answer starts a dialogue, and her reply is answered from a class answer."""
         setting, *_ = await tutor_settings.list_settings(self.staff, course=self.course)
         await tutor_settings.update_setting(self.staff, setting=setting, mode=TutorMode.HINTS)
+        material = self.ids["material"]
+        opening = await self._record_exchange("What is it?", QuotedPassage(material, 1, "Some text.", 512))
+        published = await threads.publish_class_answer(
+            self.staff, course=self.course, title="In ink?", text="Pencil will do."
+        )
+        quote = QuotedPassage(published.record_id, 0, "Pencil will do.", 512)
+        await self._record_exchange("In ink?", quote, turns=(opening,))
+        topic = QuotedPassage(material, 1, "Topics", 512)
+        await self._record_exchange("Which topics?", topic, study=StudyTask(StudyKind.TOPICS, material))
+
+    async def _record_exchange(
+        self, text: str, quote: QuotedPassage, turns: tuple[bytes, ...] = (), study: StudyTask | None = None
+    ) -> bytes:
+        """Sign the answer in the node's place, so that no model is needed. Return its raw `SignedTurn`."""
         mia, cluster, now = self.mia, self.mia.cluster_id, await self.mia.now_ms()
         machine = (await self.node.link.hello()).machine or 0
         key = SigningKey(bytes.fromhex(json.loads((self.node.data / KEY_FILE).read_bytes())["ed25519"]))
         question = TutorQuestion(
-            mia.person.number, self.course, 0, random_bytes(16), now, "What is it?"
+            mia.person.number, self.course, 0, random_bytes(16), now, text, study=study, turns=turns
         ).sign(cluster, mia.keys.signing)
+        turn = DialogueTurn(text, quote.quote, (quote,))
+        signed_turn = SignedTurn(machine, mia.person.number, self.course, turn).sign(cluster, key).raw
         answer = TutorAnswer(
             machine=machine,
             question_digest=question.digest(cluster),
@@ -491,8 +519,9 @@ class Story:
             status=AnswerStatus.ANSWERED,
             score=512,
             engine="extractive",
-            text="Some text.",
-            sources=(QuotedPassage(self.ids["material"], 1, "Some text.", 512),),
+            text=quote.quote,
+            sources=(quote,),
+            turn=signed_turn,
         ).sign(cluster, key)
         staff = await mia.decryptor.staff_recipient(self.course, mia.person.number)
 
@@ -505,6 +534,7 @@ class Story:
             return TutorExchange(self.course, None, random_bytes(16), now, machine, answer.status, item)
 
         await mia.send(exchange, label="Tutor")
+        return signed_turn
 
     async def _take_attendance(self) -> None:
         marks = {self.mia.person.number: Mark.PRESENT, self.yusuf.person.number: Mark.ABSENT}
@@ -672,6 +702,30 @@ class Story:
         copy = working_copies.create(mia, random_bytes(32))
         working_copies.add_file(copy, "sheet.txt", b"Blank")
         (copy / "sheet.txt").write_bytes(b"Filled in")
+
+    async def _change_what_was_read(self) -> None:
+        """Mia's marks name no revision, as under rules version 1, so these edits make the items unread."""
+        staff = self.staff
+        renamed = await self._publish("renamed")
+        await self.mia.send(AssignmentSeen(renamed), label="Seen")
+        await lab.edit_from_revision(
+            staff, await course.get_assignment(staff, renamed), "Renamed", NO_DUE_DATE
+        )
+        news = (
+            await announcements.publish(staff, course=self.course, content=Announcement("Room", "12"))
+        ).record_id
+        self.ids["corrected announcement"] = news
+        await self.mia.send(AnnouncementSeen(news), label="Seen")
+        await announcements.edit(staff, announcement=news, replaces=news, content=Announcement("Room", "21"))
+
+    async def _edit_an_old_copy(self) -> None:
+        """Two edits of a column start from the same version, and the replaced one stays on offer."""
+        slot = random_id()
+        base = (
+            await save_record(self.staff, ManualColumn("Oral", 1000), course=self.course, slot=slot)
+        ).record_id
+        for column in (ManualColumn("Oral exam", 1000), ManualColumn("Oral", 2000)):
+            await save_record(self.staff, column, replaces=base, course=self.course, slot=slot)
 
     async def _reset_keys(self) -> None:
         """Yusuf forgets his passphrase and joins an assistant's group, so his work is encrypted anew."""
