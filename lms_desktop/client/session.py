@@ -418,6 +418,20 @@ class Session:
         self.course_locales.update((row.course, row.locale) for row in rows if isinstance(row, CourseRow))
         return rows
 
+    async def query_if_known(
+        self, query: QueryFunction[P, R], /, *args: P.args, **kwargs: P.kwargs
+    ) -> list[R] | None:
+        """Like `query`, but return None if the node runs an earlier release that lacks this query.
+
+        That lasts until the service restarts after an update, and the window says so meanwhile.
+        """
+        try:
+            return await self.query(query, *args, **kwargs)
+        except NodeRequestError as error:
+            if error.code != "unknown":
+                raise
+            return None
+
     def course_locale(self, course: int | None) -> Locale:
         """Return a course's locale as last queried, or else the school's. For layout, never for scoring."""
         return self.course_locales.get(course or 0, self.school_locale)

@@ -109,7 +109,10 @@ async def load_seen_versions(session: Session, assignment_ids: Sequence[int]) ->
     Raises:
         SchoolOfflineError: The school is still being updated, and there is no quorum.
     """
-    rows = await session.query(list_assignment_versions, tuple(assignment_ids))
+    rows = await session.query_if_known(list_assignment_versions, tuple(assignment_ids))
+    if rows is None:
+        await require_online(session)
+        return {}
     try:
         for row in rows:
             await session.require_supported(AssignmentClose(row.assignment, True, row.version))

@@ -173,7 +173,7 @@ async def load_replaced_versions(session: Session, course_id: int = 0) -> list[R
 
     Only instructors have any. An edit that was undone, or that its rival also made, has lost nothing.
     """
-    rows = await session.query(list_replaced_versions, session.person.number, course_id)
+    rows = await session.query_if_known(list_replaced_versions, session.person.number, course_id) or []
     opened: dict[int, tuple[RecordAddress, RecordContent]] = {}
     for record_type in {row.type for row in rows}:
         await session.wait_for_keys()
