@@ -1,12 +1,15 @@
 """Every screen has a section in the guides, and the guides work without the rest of the repository."""
 
+import ast
 import re
 from functools import cache
+from pathlib import Path
 from urllib.parse import unquote
 
 import pytest
 from babel.messages.pofile import read_po
 
+import lms_desktop
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.session import Role
 from lms_desktop.documents.preview.content import AttachedImage, Markup
@@ -50,6 +53,26 @@ def test_guides_render_whole_and_refer_only_to_installed_files() -> None:
         assert [link for link in links if link.startswith("..") or not exists(link)] == [], file
         images = [embed.path for embed in markup.embeds if isinstance(embed, AttachedImage)]
         assert all((DOCUMENTATION / path).is_file() for path in images), file
+
+
+@pytest.mark.lint
+def test_messages_name_only_sections_that_exist() -> None:
+    """A message cites the guides as “Title” in Help, in the guides, or in one guide."""
+    citation = re.compile(r"“([^”]+)” in (?:Help|the guides?|the (\w+) guide)|the guide “([^”]+)”")
+    folder = DOCUMENTATION / "guides"
+    titles = {
+        file.stem: {each.title for each in list_sections(f"guides/{file.name}")}
+        for file in folder.glob("*.md")
+    }
+    guides = {"update": titles["updating"], "": set().union(*titles.values())}
+    cited = []
+    for file in Path(lms_desktop.__file__).parent.rglob("*.py"):
+        source = file.read_text("utf-8")
+        if "“" in source and ("guide" in source or "Help" in source):
+            strings = [node.value for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Constant)]
+            cited += [match for text in strings for match in citation.findall(str(text))]
+    assert cited
+    assert [match for match in cited if (match[0] or match[2]) not in guides[match[1]]] == []
 
 
 def test_a_missing_guide_says_what_to_do() -> None:

@@ -1,6 +1,6 @@
 # The inventory's groups lms_storage and lms_gpu_hosts decide the roles. A host outside a group loses that role.
 
-# The version in the packages' file names, such as 0.4.0-1. Required.
+# The version in the packages' file names, such as 0.5.0-1. Required.
 lms_desktop_version: ""
 lms_desktop_architecture: amd64
 # The folder on the control node that has the packages.
