@@ -44,7 +44,7 @@ exit $status
 def parse_arguments() -> argparse.Namespace:
     """Return the options, with absolute paths."""
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0], allow_abbrev=False)
-    parser.add_argument("course", help="the course's code or ID")
+    parser.add_argument("course", help="the course's code, title or ID")
     parser.add_argument("assignment", help="the assignment's title or ID")
     parser.add_argument("grader", type=resolve, help="the folder that contains run_autograder")
     parser.add_argument("--work", type=resolve, required=True, help="a folder for this assignment only")

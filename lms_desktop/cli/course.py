@@ -84,7 +84,7 @@ def _build_parser() -> argparse.ArgumentParser:
     importing = add_command(
         commands, "import", _("add a book or an export to a course"), _import, has_dry_run=True
     )
-    importing.add_argument("course", metavar="COURSE", help=_("the course's code or ID"))
+    importing.add_argument("course", metavar="COURSE", help=_("the course's code, title or ID"))
     importing.add_argument("--drafts", action="store_true", help=_("publish nothing"))
     importing.add_argument(
         "--restore-deleted",

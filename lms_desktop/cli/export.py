@@ -33,7 +33,7 @@ def main(arguments: Sequence[str]) -> int:
         commands, "attendance", _("export a course's attendance as CSV"), _export_attendance
     )
     for command in (grades, attendance):
-        command.add_argument("course", metavar="COURSE", help=_("the course's code or ID"))
+        command.add_argument("course", metavar="COURSE", help=_("the course's code, title or ID"))
         command.add_argument("file", type=_file_path, metavar="FILE", help=_("the file to write or replace"))
     grades.add_argument(
         "--format",

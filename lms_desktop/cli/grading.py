@@ -32,7 +32,7 @@ def main(arguments: Sequence[str]) -> int:
     download = add_command(commands, "download", _("save each student's submission in a folder"), _download)
     scores = add_command(commands, "import", _("save scores as draft grades"), _import, has_dry_run=True)
     for command in (download, scores):
-        command.add_argument("course", metavar="COURSE", help=_("the course's code or ID"))
+        command.add_argument("course", metavar="COURSE", help=_("the course's code, title or ID"))
         command.add_argument("assignment", metavar="ASSIGNMENT", help=_("the assignment's title or ID"))
     download.add_argument("folder", type=Path, metavar="FOLDER", help=_("where to save the submissions"))
     scores.add_argument(

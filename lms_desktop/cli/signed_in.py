@@ -197,8 +197,24 @@ def match_course(courses: list[CourseRow], name: str) -> CourseRow | None:
     return matches[0] if matches else None
 
 
+def _match_title(courses: list[CourseRow], name: str) -> CourseRow | None:
+    """Like `match_course`, for titles. A course that was set up together with its class has no code."""
+    matches = [
+        row for row in courses if not row.is_class_page and row.content.title.casefold() == name.casefold()
+    ]
+    if len(matches) > 1:
+        raise InvalidInputError(
+            _("Several courses have this title."),
+            location=name,
+            hint=_("Give each its own code, or use an ID from “lms-desktop course list”."),
+        )
+    return matches[0] if matches else None
+
+
 async def find_taught_course(session: Session, name: str, *, allow_assistants: bool = False) -> CourseRow:
-    """Return the course with this ID or code. This year's courses come first, and archived ones last.
+    """Return the course with this ID or code, or failing that, this title.
+
+    This year's courses come first, and archived ones last.
 
     Args:
         allow_assistants: The command may be limited to a teaching assistant's group.
@@ -214,8 +230,10 @@ async def find_taught_course(session: Session, name: str, *, allow_assistants: b
     this_year = [row for row in current if year and year.id in row.years]
     course = match_course(this_year, name) or match_course(current, name) or match_course(courses, name)
     if course is None:
+        course = _match_title(this_year, name) or _match_title(current, name) or _match_title(courses, name)
+    if course is None:
         raise InvalidInputError(
-            _("You have no course with this code or ID."),
+            _("You have no course with this code, title or ID."),
             location=name,
             hint=_("Run “lms-desktop course list” to see your courses."),
         )

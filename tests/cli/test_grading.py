@@ -248,6 +248,28 @@ def test_results_and_totals_appear_when_their_visibility_allows(shell: Shell) ->
     assert view(mia, "--published") == (800, ["visible", "after_due_date", "after_published"])
 
 
+def test_scores_out_of_more_than_the_assignments_points_need_a_scale(shell: Shell) -> None:
+    room = shell.room
+    for student in room.students:
+        hand_in(room, student)
+    write_results(RESULTS, "mia", 1, {"tests": [{"score": 8, "max_score": 40}]})
+    write_results(RESULTS, "yusuf", 1, {"score": 30})
+    mia, yusuf = grading(shell, "import", "results", status=9)["students"]
+    assert drafts(room) == {}, "8 of 40 is not 8 of 20"
+    assert "--out-of 40" in mia["message"]
+    assert "--out-of" in yusuf["message"]
+    states(shell, "--out-of", "40")
+    assert drafts(room) == {"mia": 400, "yusuf": 1500}
+
+
+def test_a_course_can_be_named_by_its_title(shell: Shell) -> None:
+    room = shell.room
+    download = ("grading download", COURSE.title.upper(), str(room.assignment), "work")
+    assert shell.run(*download, user="instructor")["assignment"] == room.assignment
+    shell.run("course create OTHER", COURSE.title, user="instructor")
+    assert "Several courses" in shell.run(*download, user="instructor", status=3)["error"]["message"]
+
+
 def test_a_repeated_import_does_not_undo_a_rescaling(shell: Shell) -> None:
     score_everyone(shell.room)
     states(shell)

@@ -40,7 +40,7 @@ from lms_desktop.client.grading.offline.gradescope import (
     read_results,
     write_feedback,
 )
-from lms_desktop.client.grading.points import check_points, parse_points
+from lms_desktop.client.grading.points import check_points, format_points, parse_points
 from lms_desktop.client.grading.release.grade_release import ReleaseLine, preview_release, release_grades
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.keys.encryption import GRADE, GradeContent
@@ -180,6 +180,7 @@ class _ScoreReader:
             number = _choose_folder(folder, rows[0])
             row = _for_graded_version(rows[0], number)
             results = read_results(folder / str(number))
+            self._check_full_score(results.full_score())
             allowed = self._allowed(row)
             grade = GradeContent(self._scale(results.total() * 100), write_feedback(results, allowed))
         except InvalidInputError as error:
@@ -196,12 +197,27 @@ class _ScoreReader:
             allowed.add(ResultVisibility.AFTER_PUBLISHED)
         return allowed
 
+    def _check_full_score(self, full_score: Decimal) -> None:
+        """Refuse to read 8 of 40 as 8 of 10. A smaller full score may leave points for staff to award."""
+        maximum = self.grading_list.row.content.points
+        hundredths = int((full_score * 100).to_integral_value(ROUND_HALF_UP))
+        if self.options.out_of is None and hundredths > maximum:
+            numbers = {"full": format_points(hundredths), "points": format_points(maximum)}
+            raise InvalidInputError(
+                _("The tests are worth {full} points, but the assignment {points}.").format(**numbers),
+                hint=_("Add --out-of {full} to scale the scores.").format(**numbers),
+            )
+
     def _scale(self, hundredths: Decimal) -> int:
         maximum = self.grading_list.row.content.points
         if self.options.out_of is not None:
             hundredths = hundredths * maximum / self.options.out_of
         points = int(hundredths.to_integral_value(ROUND_HALF_UP))
-        check_points(points, maximum)
+        try:
+            check_points(points, maximum)
+        except InvalidInputError as error:
+            hint = _("Give the grader's full score with --out-of.") if points > maximum else ""
+            raise InvalidInputError(error.message, hint=hint) from error
         return points
 
     def read_sheet(self, file: GradeImportFile) -> list[ScoreLine]:

@@ -88,6 +88,12 @@ class GraderResults(msgspec.Struct, frozen=True):
             raise InvalidInputError(_("The results have no total, and no score for each test."))
         return sum(filter(None, scores), Decimal())
 
+    def full_score(self) -> Decimal:
+        """Return the sum of the tests' maximums, or 0 if a top-level score overrides the tests."""
+        if self.score is not None:
+            return Decimal()
+        return sum(filter(None, (test.max_score for test in self.tests or ())), Decimal())
+
     def visibility_of(self, test: GraderTest | None = None) -> ResultVisibility:
         """Return the visibility of a test, or without one, that of the top-level output."""
         own = None if test is None else test.visibility
