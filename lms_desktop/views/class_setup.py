@@ -187,6 +187,9 @@ class ClassSetupPage(Page):
         summary = _("{new} new, {existing} with an account, {skipped} left out").format(
             new=len(class_list.new), existing=len(class_list.existing), skipped=len(class_list.skipped)
         )
+        if class_list.member_count:
+            members = _("Already in this class: {n}").format(n=class_list.member_count)
+            summary = f"{members}  ·  {summary}"
         self._summary.setText(summary)
         typed = dict(sheet.cells)
         lines = [

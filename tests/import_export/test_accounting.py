@@ -211,7 +211,8 @@ def test_escaped_html_continues_after_a_child_element() -> None:
 
 
 def missing(*words: str) -> str:
-    return f"Words or numbers of the original are missing: {', '.join(words)}. Compare it with the original."
+    listed = ", ".join(f"“{word}”" for word in words)
+    return f"Words or numbers of the original are missing: {listed}. Compare it with the original."
 
 
 def test_words_that_the_html_parser_drops_are_named() -> None:

@@ -289,6 +289,7 @@ def test_set_up_is_finished_after_the_app_was_closed(open_app, monkeypatch, step
         class_setup.set_up_class(session, title="6a", subject="", names=NAMES[0], on_invited=repeated.append)
     )
     assert not any(result.invitations for result in repeated), "printed invitations must keep working"
+    assert ines.run(class_setup.preview_class(session, title="6A", names="")).member_count == 2
     assert [row.name for row in ines.run(list_accounts(session)) if row.name in NAMES] == NAMES[:2]
     assert [len(row.members) for row in ines.run(load_cohorts(session)) if row.title.upper() == "6A"] == [2]
     taught = [row for row in ines.run(list_courses(session)) if row.is_staff]

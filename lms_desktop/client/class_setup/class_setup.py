@@ -45,11 +45,13 @@ class ClassList:
         new: The students who get an account.
         existing: The listed students who keep the account that they have.
         skipped: The lines that are left out, each with its `problem`.
+        member_count: How many people the class already has. They stay in it, whether listed or not.
     """
 
     new: list[people.NewPerson] = field(default_factory=list)
     existing: list[AccountRow] = field(default_factory=list)
     skipped: list[RosterEntry] = field(default_factory=list)
+    member_count: int = 0
 
 
 def read_name_table(text: str) -> RosterTable:
@@ -131,7 +133,7 @@ def plan_class_list(
         return not (account.has_signed_in or has_courses or account.person in placed)
 
     usernames = UsernameGenerator([account.username for account in accounts], ())
-    class_list = ClassList()
+    class_list = ClassList(member_count=len(members))
     for entry in read_names(text):
         namesakes = by_name[entry.name.casefold()]
         matches = [row for row in namesakes if row.person in members] or list(filter(is_unused, namesakes))

@@ -45,7 +45,7 @@ def check_missing_words(sources: Iterable[Iterable[str]], item: QuizItem) -> Ite
         expected |= Counter(chain.from_iterable(map(_words, distinct)))
     missing = list(expected - _count_words(item))
     if missing:
-        listed = ", ".join(word[:40] for word in missing[:_MAX_LISTED_WORDS])
+        listed = ", ".join(f"“{word[:40]}”" for word in missing[:_MAX_LISTED_WORDS])
         note = _("Words or numbers of the original are missing: {words}. Compare it with the original.")
         yield note.format(words=listed + "…" * (len(missing) > _MAX_LISTED_WORDS))
 

@@ -52,6 +52,7 @@ FIRST_ITEM_COLUMN = 1
 """The index of the first grade column in a course without terms. Each term's total shifts it by one."""
 TOTAL_WIDTH = 104
 CELL_MARGIN = 2
+USERNAME_MARGIN = 12
 LOADING = "…"
 MAX_UNDO = 200
 _BLANK_STATES = (WorkState.NOT_OPEN, WorkState.NOT_SUBMITTED, WorkState.CLOSED, WorkState.NOTHING_TO_SUBMIT)
@@ -482,6 +483,7 @@ class GradeGrid(QTableView, ViewStateMixin):
             self.titles.fit_titles()
             for section in range(self.rows.first_item_column):
                 self.titles.resizeSection(section, max(TOTAL_WIDTH, self.titles.sectionSize(section)))
+        self._fit_usernames(book.lines)
         self.rows.book = book
         shown = {(line.student, line.name, line.username, line.former): line for line in self.rows.rows}
         lines = {(line.student, line.name, line.username, line.former): line for line in book.lines}
@@ -492,6 +494,12 @@ class GradeGrid(QTableView, ViewStateMixin):
             self._select_cell(*selected)
         if state := pop_view_state(self):
             QTimer.singleShot(0, self, lambda: self._return_to(state))  # once the page has shown the grid
+
+    def _fit_usernames(self, lines: Sequence[GradebookLine]) -> None:
+        """Widen the last column, because an elided username identifies nobody."""
+        widths = [self.fontMetrics().horizontalAdvance(line.username) for line in lines]
+        needed = max(widths, default=0) + 2 * USERNAME_MARGIN
+        self.titles.resizeSection(self.rows.columnCount() - 1, max(needed, TOTAL_WIDTH))
 
     def view_state(self) -> TableViewState:
         index = self.currentIndex()

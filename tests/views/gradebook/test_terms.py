@@ -1,5 +1,6 @@
 """Terms in real windows: an administrator defines them, and a teacher and a student use them."""
 
+import dataclasses
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -226,3 +227,8 @@ def test_gradebook_opens_on_the_current_term_with_one_total(open_app) -> None:
     omar.window.shell.go_back()
     omar.settle()
     assert other_than_grades() == [*totals, "Final override / % or grade", "Read", "Username"]
+    table = omar.page.table
+    book = table.rows.book
+    long_name = "maria.fernanda.oliveira"
+    table.show_book(dataclasses.replace(book, lines=[mia(omar)._replace(username=long_name)]))
+    assert table.columnWidth(table.rows.columnCount() - 1) > table.fontMetrics().horizontalAdvance(long_name)
