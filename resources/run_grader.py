@@ -17,7 +17,7 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 INCOMPLETE = 9  # the exit status of lms-desktop when some students have a problem
 FIRST_CRASH_STATUS = 126  # From here on, the shell could not start the grader or a signal ended it.
@@ -73,7 +73,9 @@ def visible_paths(options: argparse.Namespace) -> list[Path]:
 
 def sandbox_command(options: argparse.Namespace, inputs: dict[str, Path], script: str) -> list[str]:
     """Return the command that runs a shell script in the sandbox, with `inputs` read-only in /input."""
-    command = ["bwrap", "--unshare-all", "--unshare-user", "--disable-userns", "--cap-drop", "ALL"]
+    # The user's environment may hold secrets, so not even bubblewrap gets it.
+    command = ["env", "--ignore-environment", shutil.which("bwrap") or "bwrap"]
+    command += ["--unshare-all", "--unshare-user", "--disable-userns", "--cap-drop", "ALL"]
     command += ["--die-with-parent", "--new-session", "--proc", "/proc", "--dev", "/dev"]
     for folder in ("/autograder", "/tmp", "/dev/shm"):
         command += ["--size", str(DISK_BYTES), "--tmpfs", folder]
@@ -82,7 +84,7 @@ def sandbox_command(options: argparse.Namespace, inputs: dict[str, Path], script
     for name, path in inputs.items():
         command += ["--ro-bind", str(path), f"/input/{name}"]
     search_path = ":".join([*(f"{path}/bin" for path in options.tools), "/usr/local/bin:/usr/bin:/bin"])
-    command += ["--remount-ro", "/dev", "--remount-ro", "/", "--clearenv", "--setenv", "PATH", search_path]
+    command += ["--remount-ro", "/dev", "--remount-ro", "/", "--setenv", "PATH", search_path]
     command += ["--setenv", "HOME", "/tmp", "--setenv", "LANG", "C.UTF-8"]
     command += ["prlimit", f"--nproc={MAX_PROCESSES}", f"--fsize={DISK_BYTES}", "--core=0"]
     if options.memory:
@@ -129,6 +131,11 @@ def describe(assignment: dict[str, Any], submission: dict[str, Any]) -> dict[str
     }
 
 
+def pipe_into(file: IO[bytes], size: int) -> "subprocess.Popen[bytes]":
+    """Start copying at most `size` bytes from a pipe. With the file itself, a student could fill the disk."""
+    return subprocess.Popen(["head", "-c", str(size)], stdin=subprocess.PIPE, stdout=file)
+
+
 def grade(options: argparse.Namespace, files: Path, metadata: dict[str, Any], target: Path) -> str:
     """Run the grader, save its output in `target`, and return why it failed, or ""."""
     metadata_file = target / "submission_metadata.json"
@@ -137,20 +144,25 @@ def grade(options: argparse.Namespace, files: Path, metadata: dict[str, Any], ta
     command = sandbox_command(options, inputs, HARNESS)
     with tempfile.TemporaryFile(dir=target) as results, tempfile.TemporaryFile(dir=target) as log:
         try:
-            status = subprocess.call(
-                command, stdin=subprocess.DEVNULL, stdout=results, stderr=log, timeout=options.seconds
-            )
+            with pipe_into(results, MAX_RESULTS_BYTES) as out, pipe_into(log, MAX_LOG_BYTES) as err:
+                status = subprocess.call(
+                    command,
+                    stdin=subprocess.DEVNULL,
+                    stdout=out.stdin,
+                    stderr=err.stdin,
+                    timeout=options.seconds,
+                )
         except subprocess.TimeoutExpired:
             return f"The grader did not end within {options.seconds} seconds."
         log.seek(0)
-        (target / "stdout").write_bytes(log.read(MAX_LOG_BYTES))
+        (target / "stdout").write_bytes(log.read())
         if not 0 <= status < FIRST_CRASH_STATUS:
             return f"The grader crashed with status {status}."
         if status and not options.ignore_status:  # A grader that fails to set itself up may still write a 0.
             return f"The grader exited with status {status}. If that is normal for it, use --ignore-status."
         results.seek(0)
         with (target / "results.json").open("wb") as file:
-            file.write(results.read(MAX_RESULTS_BYTES))
+            file.write(results.read())
             file.flush()
             os.fsync(file.fileno())  # After a power cut, a submission that is marked as done has its results.
     return ""
@@ -178,11 +190,19 @@ def grade_new(options: argparse.Namespace, assignment: dict[str, Any]) -> int:
     return count
 
 
+def claim_work_folder(work: Path, assignment_id: int) -> None:
+    """Exit if the folder has another assignment's results, which could be imported into this one."""
+    marker = work / f"assignment-{assignment_id}"
+    if any(path != marker for path in work.glob("assignment-*")):
+        sys.exit(f"{work} has another assignment's results. Delete it, or choose another folder.")
+    marker.touch()
+
+
 def delete_old(work: Path, assignment: dict[str, Any]) -> None:
     """Delete earlier versions, and the work and results of students who have left."""
     current = {Path(submission["folder"]) for submission in assignment["submissions"]}
     current |= {work / "results" / submission["username"] for submission in assignment["submissions"]}
-    for path in [*Path(assignment["folder"]).iterdir(), *(work / "results").iterdir()]:
+    for path in [*work.glob("submissions/*/*"), *work.glob("results/*")]:  # also those under an earlier title
         if path.is_dir() and path not in current:
             shutil.rmtree(path)
 
@@ -200,6 +220,7 @@ def run(options: argparse.Namespace) -> int:
     if download.returncode not in (0, INCOMPLETE):
         return download.returncode
     assignment = json.loads(download.stdout)["result"]
+    claim_work_folder(options.work, assignment["assignment"])
     for problem in assignment["problems"]:
         print(f"{problem['name']}: {problem['message']}")
     print(f"Newly graded: {grade_new(options, assignment)}", flush=True)

@@ -17,6 +17,7 @@ from lms_desktop.client.grading.partners import confirm_partner, remove_partner
 from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.partners import name_partner
+from lms_desktop.school.deadlines import NO_DUE_DATE
 from tests.e2e.lab import COURSE, DAY_MS, Classroom
 from tests.support.grades.graders import hand_in, seen_by, write_results
 from tests.support.people.staff import add_assistant, add_colleague, save_group
@@ -115,6 +116,16 @@ def test_a_csv_file_returns_scores_for_the_downloaded_versions(shell: Shell) -> 
     assert "](" not in row.saved_grade.feedback
     assert not row.is_outdated
     assert seen_by(room, mia) is None
+
+
+def test_a_csv_row_needs_exactly_one_students_username(shell: Shell) -> None:
+    score_everyone(shell.room)
+    scores = Path("scores.csv")
+    scores.write_text("username,version,points\nmia.larsen,1,3\nyusuf,1,8\n")  # a namesake who has left
+    assert states(shell, path="scores.csv", status=9) == {"mia.larsen": "rejected", "yusuf": "saved"}
+    scores.write_text("username,version,points\nmia,1,7,5\nyusuf,1,1\nYusuf,1,2\n")
+    assert states(shell, path="scores.csv", status=9) == {"mia": "rejected", "yusuf": "rejected"}
+    assert drafts(shell.room) == {"yusuf": 800}
 
 
 def test_bad_results_leave_only_that_student_ungraded(shell: Shell) -> None:
@@ -268,6 +279,19 @@ def test_a_course_can_be_named_by_its_title(shell: Shell) -> None:
     assert shell.run(*download, user="instructor")["assignment"] == room.assignment
     shell.run("course create OTHER", COURSE.title, user="instructor")
     assert "Several courses" in shell.run(*download, user="instructor", status=3)["error"]["message"]
+
+
+def test_without_a_due_date_the_closing_date_reveals_results(shell: Shell) -> None:
+    room = shell.room
+    mia = room.students[0]
+    hand_in(room, mia)
+    write_results(RESULTS, "mia", 1, {"tests": TESTS})
+    for closes, points in ((None, None), (int(time.time() * 1000) - DAY_MS, 800)):
+        edit(room, due=NO_DUE_DATE, closes=closes)
+        states(shell, "--release")
+        grade = seen_by(room, mia)
+        assert grade is not None
+        assert grade.points == points
 
 
 def test_a_repeated_import_does_not_undo_a_rescaling(shell: Shell) -> None:

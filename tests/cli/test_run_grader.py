@@ -1,6 +1,7 @@
 """The shipped runner, with real compilers under bubblewrap, from a submission to the student's feedback."""
 
 import asyncio
+import dataclasses
 import json
 import os
 import shutil
@@ -17,7 +18,7 @@ from lms_desktop.client.courses import course
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
 from lms_desktop.resources import resource
-from tests.e2e.lab import COURSE, Classroom
+from tests.e2e.lab import COURSE, Classroom, new_assignment
 from tests.support.grades.graders import hand_in, seen_by
 from tests.support.polling import eventually
 from tests.support.shell import Shell
@@ -197,6 +198,10 @@ def test_the_sandbox_has_limits_and_reaches_nothing_else(shell: Shell) -> None:
     room = shell.room
     mia, yusuf = room.students
     write_grader({"run_autograder": RUNS_THE_SUBMISSION})
+    spy = Path("bin/bwrap").absolute()
+    spy.parent.mkdir()
+    spy.write_text(f'#!/bin/sh\nexport -p > {spy}.env\nexec {shutil.which("bwrap")} "$@"\n')
+    spy.chmod(0o755)
     with socket.create_server(("127.0.0.1", 0)) as server:
         attempts = {
             "control": "touch /tmp/file && cat /input/source/run_autograder && python3 -c 'bytearray(10**6)'",
@@ -204,6 +209,7 @@ def test_the_sandbox_has_limits_and_reaches_nothing_else(shell: Shell) -> None:
             "work": f"ls {Path('work').absolute()}",
             "school": f"ls {room.school.nodes[0].data}",
             "environment": "printenv LMS_DESKTOP_DATA",
+            "host-file": f"ls -l /proc/[0-9]*/fd | grep {Path('work').absolute()}",
             "network": f'python3 -c "import socket; socket.create_connection({server.getsockname()})"',
             "memory": "python3 -c 'bytearray(300 << 20)'",
             "disk": "fallocate -l 400M /tmp/a && fallocate -l 400M /tmp/b",
@@ -215,6 +221,7 @@ def test_the_sandbox_has_limits_and_reaches_nothing_else(shell: Shell) -> None:
         hand_in(room, yusuf, "main.sh", f"ln -s {Path('instructor').absolute()} results/results.json")
         run_grader(room, "--memory", "200", status=9)
     assert Path("work/results/mia/1/stdout").read_text().split() == ["control"]
+    assert "LMS_DESKTOP_DATA" not in Path("bin/bwrap.env").read_text()
     assert Path("work/results/yusuf/1/results.json").read_text() == ""
     assert "could read" in run_grader(room, "--tools", ".", status=1)
 
@@ -230,6 +237,7 @@ def test_a_grader_that_fails_leaves_only_that_student_ungraded(shell: Shell) -> 
         ("main.sh", scoring(0) + "exit 1", "exited with status 1"),
         ("main.sh", "true", "no results"),
         ("main.sh", "echo '{' > results/results.json", "malformed"),
+        ("main.sh", "truncate -s 20M results/results.json", "too large"),
         ("main.sh", scoring(21), "exceeds the maximum"),
         ("../main.sh", scoring(1), "another name"),
     ):
@@ -245,6 +253,17 @@ def test_a_grader_that_fails_leaves_only_that_student_ungraded(shell: Shell) -> 
         return all(each.info["cmdline"] != ["sleep", "987654"] for each in psutil.process_iter(["cmdline"]))
 
     asyncio.run(eventually(has_left_nothing_running))
+
+
+def test_a_work_folder_serves_one_assignment(shell: Shell) -> None:
+    room = shell.room
+    write_grader({"run_autograder": RUNS_THE_SUBMISSION})
+    hand_in(room, room.students[0], "main.sh", scoring(7))
+    run_grader(room)
+    room = dataclasses.replace(room, assignment=asyncio.run(new_assignment(room)))
+    hand_in(room, room.students[0], "../main.sh", "true")  # This version gets no results of its own.
+    assert "another assignment's results" in run_grader(room, "--release", status=1)
+    assert seen_by(room, room.students[0]) is None
 
 
 async def enrol_class(room: Classroom, count: int) -> list[Session]:

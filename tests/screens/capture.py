@@ -448,6 +448,8 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
     for name in ("scheme", "statistics"):
         current_page(window).findChild(QAction, f"gradebook.more.{name}").trigger()
         await camera.capture_open_dialog(f"gradebook-{name}", window, name)
+    current_page(window).findChild(QAction, "gradebook.export.canvas").trigger()
+    await camera.capture_open_dialog("gradebook-export", window, "grade_export")
     await camera.capture_page(
         "course-grades", window, Route("course_grades", first.course, item=rows[0].student)
     )

@@ -70,11 +70,14 @@ def test_the_top_level_score_overrides_the_sum(tmp_path: Path, results: object, 
         {"score": "1e999999999"},
         {"score": True},
         {"tests": [{"score": 1, "visibility": "Hidden"}]},
+        {"score": 1, "visibility": "x" * 10_000},
+        {"score": 1, "tests": [{}] * 10_001},
     ],
 )
 def test_doubtful_results_are_errors_and_not_zeros(tmp_path: Path, results: object) -> None:
-    with pytest.raises(InvalidInputError):
+    with pytest.raises(InvalidInputError) as raised:
         read(tmp_path, results).total()
+    assert len(raised.value.hint) < 1_000
 
 
 def test_a_link_is_not_followed(tmp_path: Path) -> None:

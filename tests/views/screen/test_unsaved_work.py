@@ -57,6 +57,7 @@ WITHOUT_AUTOSAVE = {
     "PlacementDialog": "a question about the files just dropped",
     **dict.fromkeys(("RepairDialog", "BackupTrialDialog"), "holds keys, which must not be saved"),
     "DuplicateFilesDialog": "chooses what to view",
+    "GradeExportDialog": "export options",
     "GradeStatisticsDialog": "chooses what to view",
     "InvitationsDialog": "print options",
     "ResetPassphrasesDialog": "chooses whose access ends, which must be decided each time",

@@ -203,15 +203,10 @@ class GradeImportFile:
             return False
         return True
 
-    def match(self, sheet: Sheet) -> tuple[Sheet, list[StudentRow[GradingRow]]]:
-        """Return a sheet with the roles of its columns, and its rows with their students."""
-        sheet = self._matcher.with_roles(sheet)
-        return sheet, self._matcher.match_rows(sheet)
-
     def plan(self, sheet: Sheet) -> GradeImportPlan:
         """Validate one of `sheets`, or the user's correction of it. Rows are never matched by their order."""
-        sheet, rows = self.match(sheet)
-        lines = tuple(_validate_row(row, sheet) for row in rows)
+        sheet = self._matcher.with_roles(sheet)
+        lines = tuple(_validate_row(row, sheet) for row in self._matcher.match_rows(sheet))
         matched = sum(line.student is not None for line in lines)
         return GradeImportPlan(self, sheet, lines, len(self.grading_list.rows) - matched)
 

@@ -11,6 +11,7 @@ the total follows it as a draft.
 
 import asyncio
 import dataclasses
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from decimal import ROUND_HALF_UP, Decimal
@@ -31,8 +32,7 @@ from lms_desktop.client.grading.grade_drafts import (
 from lms_desktop.client.grading.grade_revisions import load_grade_conflicts
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
 from lms_desktop.client.grading.offline.bulk_download import INDEX_FILE
-from lms_desktop.client.grading.offline.grade_csv import EXEMPT_MARKER, UNREADABLE_MARKER, GradeImportFile
-from lms_desktop.client.grading.offline.grade_sheets import load_roster_ids
+from lms_desktop.client.grading.offline.grade_csv import EXEMPT_MARKER, UNREADABLE_MARKER
 from lms_desktop.client.grading.offline.gradescope import (
     MAX_SCORE,
     ResultVisibility,
@@ -46,9 +46,10 @@ from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.keys.encryption import GRADE, GradeContent
 from lms_desktop.client.records import list_due_with_grades
 from lms_desktop.client.session import Session
+from lms_desktop.client.tables.reader import open_table_file, read_sheets
 from lms_desktop.client.tables.sheet import join_cells
 from lms_desktop.i18n import _
-from lms_desktop.school.deadlines import has_passed
+from lms_desktop.school.deadlines import NO_DUE_DATE, has_passed
 from lms_desktop.school.grading.grades import list_imported_grades
 
 
@@ -126,9 +127,7 @@ async def plan_scores(
     if await asyncio.to_thread(path.is_dir):
         lines = await asyncio.to_thread(reader.read_folder, path)
     else:
-        ids = await load_roster_ids(session)
-        file = await asyncio.to_thread(GradeImportFile, path, grading_list, ids, session.school_locale.script)
-        lines = await asyncio.to_thread(reader.read_sheet, file)
+        lines = await asyncio.to_thread(reader.read_sheet, path, session.school_locale.script)
     protected = await _find_protected(session, grading_list)
     return [await _decide(session, grading_list, line, protected) for line in lines]
 
@@ -174,11 +173,9 @@ class _ScoreReader:
     def _read_student(self, folder: Path) -> ScoreLine:
         number = None
         try:
-            rows = [row for row in self.grading_list.rows if row.username == folder.name]
-            if len(rows) != 1:
-                raise InvalidInputError(_("None of your current students has this username."))
-            number = _choose_folder(folder, rows[0])
-            row = _for_graded_version(rows[0], number)
+            student = self._find_student(folder.name)
+            number = _choose_folder(folder, student)
+            row = _for_graded_version(student, number)
             results = read_results(folder / str(number))
             self._check_full_score(results.full_score())
             allowed = self._allowed(row)
@@ -188,10 +185,17 @@ class _ScoreReader:
         hides_total = allowed == {ResultVisibility.VISIBLE} and results.reveals_unseen_scores(allowed)
         return ScoreLine(row.username, ScoreState.SAVED, "", number, row, grade, hides_total)
 
+    def _find_student(self, username: str) -> GradingRow:
+        rows = [row for row in self.grading_list.rows if row.username == username]
+        if len(rows) != 1:
+            raise InvalidInputError(_("None of your current students has this username."))
+        return rows[0]
+
     def _allowed(self, row: GradingRow) -> set[ResultVisibility]:
         allowed = {ResultVisibility.VISIBLE}
         # A closing date corresponds to Gradescope's late due date.
-        if has_passed(max(row.due, row.availability.closing or 0), self.now):
+        deadlines = [time for time in (row.due, row.availability.closing) if time and time != NO_DUE_DATE]
+        if deadlines and has_passed(max(deadlines), self.now):
             allowed.add(ResultVisibility.AFTER_DUE_DATE)
         if self.options.is_published:
             allowed.add(ResultVisibility.AFTER_PUBLISHED)
@@ -220,34 +224,44 @@ class _ScoreReader:
             raise InvalidInputError(error.message, hint=hint) from error
         return points
 
-    def read_sheet(self, file: GradeImportFile) -> list[ScoreLine]:
-        sheet, rows = file.match(file.sheets[0])
-        roles = {role: columns for role, columns in (sheet.roles or {}).items() if columns}
-        # The app suggests a column in its preview, but here nobody would check the suggestion.
-        if [sheet.headings[column].casefold() for column in roles.get("points", ())] != ["points"]:
+    def read_sheet(self, path: Path, script: str) -> list[ScoreLine]:
+        """Match headings and usernames exactly.
+
+        The app's import also matches names and ID numbers, but has a preview. Here a former student's score
+        could go to a namesake unnoticed.
+        """
+        with open_table_file(path) as data:
+            (_line, first), *rows = read_sheets(path.name, data, script)[0].cells
+        headings = [heading.casefold() for heading in first]
+        if headings.count("username") != 1 or headings.count("points") != 1:
             raise InvalidInputError(
-                _("The file has no column named “points”."),
+                _("The first row needs one column named “username” and one named “points”."),
                 hint=_("Use the headings username, version, points and feedback."),
             )
+        column = headings.index("username")
+        usernames = [join_cells(cells, [column]).casefold() for _line, cells in rows]
+        counts = Counter(usernames)
         lines = []
-        for row in rows:
-            cells = {role: join_cells(row.cells, columns) for role, columns in roles.items()}
-            if row.student is None:
-                lines.append(ScoreLine(row.label, ScoreState.REJECTED, row.problem))
-            else:
-                lines.append(self._read_row(row.student, cells))
+        for username, (line, cells) in zip(usernames, rows, strict=True):
+            try:
+                student = self._find_student(username)
+                if counts[username] > 1:
+                    raise InvalidInputError(_("This student appears in more than one row."))
+                if any(cells[len(headings) :]):  # An unquoted 7,5 must not become 7.
+                    raise InvalidInputError(_("This row has more cells than there are headings."))
+                named = {heading: join_cells(cells, [index]) for index, heading in enumerate(headings)}
+                lines.append(self._read_row(student, named))
+            except InvalidInputError as error:
+                lines.append(_rejected(username or _("Row {line}").format(line=line), error))
         return lines
 
     def _read_row(self, student: GradingRow, cells: dict[str, str]) -> ScoreLine:
-        try:
-            text = cells["points"].strip()
-            if text.upper() in ("", EXEMPT_MARKER, UNREADABLE_MARKER):
-                raise InvalidInputError(_("This row has no points."))
-            points = self._scale(Decimal(parse_points(text, maximum=100 * MAX_SCORE) or 0))
-            number = _read_version(student, cells.get("version"))
-            row = _for_graded_version(student, number)
-        except InvalidInputError as error:
-            return _rejected(student.username, error)
+        text = cells["points"].strip()
+        if text.upper() in ("", EXEMPT_MARKER, UNREADABLE_MARKER):
+            raise InvalidInputError(_("This row has no points."))
+        points = self._scale(Decimal(parse_points(text, maximum=100 * MAX_SCORE) or 0))
+        number = _read_version(student, cells.get("version"))
+        row = _for_graded_version(student, number)
         feedback = cells.get("feedback", "")
         if feedback != (row.saved_grade or GradeContent()).feedback:  # An export has it as Markdown already.
             feedback = literal_feedback(feedback)

@@ -15,7 +15,7 @@ from decimal import Decimal
 from enum import StrEnum
 from html.parser import HTMLParser
 from pathlib import Path
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 import msgspec
 from lxml.html.defs import block_tags
@@ -31,6 +31,8 @@ STDOUT_FILE = "stdout"
 MAX_RESULTS_BYTES = 10_000_000
 MAX_SCORE = 10**7
 """The largest score of a grader, in points. It is scaled before it is compared with the assignment's."""
+_MAX_TESTS = 10_000  # Three bytes declare a test, and every run of a timer formats each one again.
+_MAX_ERROR_LENGTH = 300
 _MAX_NAME_LENGTH = 200
 _MIN_OUTPUT_LENGTH = 100
 _TABLE_BYTES = MAX_TEXT_LENGTH * 3 // 4
@@ -66,7 +68,7 @@ class GraderResults(msgspec.Struct, frozen=True):
     """The contents of `results.json`. `stdout` is what the grader printed, from the file beside it."""
 
     score: Decimal | None = None
-    tests: tuple[GraderTest, ...] | None = None
+    tests: Annotated[tuple[GraderTest, ...], msgspec.Meta(max_length=_MAX_TESTS)] | None = None
     output: str | None = None
     output_format: str | None = None
     test_name_format: str | None = None
@@ -124,7 +126,8 @@ def read_results(folder: Path) -> GraderResults:
         results = msgspec.convert(document, GraderResults)
         _check_numbers(results)
     except (ValueError, RecursionError, msgspec.ValidationError) as error:
-        raise InvalidInputError(_("The results are malformed."), hint=str(error)) from error
+        reason = _shorten(str(error), _MAX_ERROR_LENGTH, " ")  # It can quote the results, and is logged.
+        raise InvalidInputError(_("The results are malformed."), hint=reason) from error
     stdout = _read_start(folder / STDOUT_FILE, MAX_RESULTS_BYTES)
     return msgspec.structs.replace(results, stdout=stdout.decode(errors="replace"))
 

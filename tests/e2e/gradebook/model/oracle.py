@@ -2,6 +2,17 @@
 
 Points and totals are integer hundredths; weights and deductions are whole percentages. Time is in days:
 everything happens at 19:30 and is due at 20:00. Day 0 is a Thursday, and the clocks go back on day 3.
+
+It also relies on these rules for late work, which the guide only summarises:
+
+- Late time runs from the end of the due minute to the arrival of the version that counts, and is rounded up
+  to whole days. Time on skipped weekdays and holidays is not counted. Work that is due on Friday at 23:59 and
+  arrives on a skipped Sunday is therefore marked late, but loses no points.
+- By the school's clock, each late day ends at the due date's time of day, even when the clocks change.
+  Otherwise a day is exactly 24 hours.
+- If granted time is excused, extra time and any minutes that staff add are subtracted from an attempt's time.
+- A copy of a course turns both of those settings on. Its holidays do not move with its due dates.
+- Work that was due while a student was not enrolled has no deduction, but counts if it is graded.
 """
 
 from collections import defaultdict
