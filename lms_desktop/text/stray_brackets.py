@@ -11,12 +11,14 @@ from typing import Final
 
 from lxml.html import defs
 
+ATTRIBUTES: Final = r"""(?>(?:=\s*"[^"]*+"|=\s*'[^']*+'|=|[^<>=]++){0,100})"""
+"""Matches a tag's attributes. Their number is limited, because each quoted `<` starts another search."""
 _BRACKET: Final = re.compile(
     r"(?P<markup><(?P<raw>script|style)\b.*?(?:</(?P=raw)>|\Z)|<!--.*?(?:-->|\Z)"
     r"|</[a-z][\w:-]*+\s*>|<!\[|<!doctype|<\?xml)"
     r"|<(?P<name>[a-z][\w:-]*+)"
-    r"""(?:\s++(?P<attribute>[^\s=<>/]*+)(?P<equals>\s*+(?==))?"""
-    r"""(?>(?:=\s*"[^"]*+"|=\s*'[^']*+'|[^<>])*)|/)?>"""
+    r"(?:\s++(?P<attribute>[^\s=<>/]*+)(?P<equals>\s*+(?==))?"
+    rf"{ATTRIBUTES}|/)?>"
     r"|<",
     re.DOTALL | re.IGNORECASE,
 )
@@ -39,8 +41,9 @@ def _is_tag(match: re.Match[str], closed: set[str]) -> bool:
     attribute = (match["attribute"] or "").lower()
     if match[0].endswith("/>"):
         return True
-    is_element = name in defs.tags or name in closed or ":" in name
+    is_element = name in defs.tags or name in closed or name.count(":") == 1
     if match["equals"] is not None:
         return is_element or attribute in _KNOWN_ATTRIBUTES
     # Only the first attribute is judged, because unquoted values make the later ones look like words.
-    return is_element and (not attribute or attribute in _KNOWN_ATTRIBUTES or "-" in attribute[1:-1])
+    is_compound = bool(re.search(r"\w[-:]\w", attribute))  # such as data-id, or Excel's x:num
+    return is_element and (not attribute or attribute in _KNOWN_ATTRIBUTES or is_compound)

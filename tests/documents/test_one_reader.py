@@ -312,6 +312,46 @@ def test_a_long_html_table_with_unclosed_tags_keeps_its_rows_apart() -> None:
     assert [cells for _line, cells in sheet.cells] == [[f"w{number}", str(number)] for number in range(200)]
 
 
+@pytest.mark.parametrize(
+    ("html", "text"),
+    [
+        ("<select><option>1<option selected>2</select>", "2"),
+        ("<select><option>1<option>2</select>", "1"),
+        ('<input type="hidden" value="9"><input value="7.5">', "7.5"),
+    ],
+)
+def test_an_html_cell_has_the_value_that_is_displayed(html: str, text: str) -> None:
+    (sheet,) = read_sheets("marks.xls", f"<table><tr><td>{html}<td>Asha</table>".encode())
+    assert sheet.cells == ((1, [text, "Asha"]),)
+
+
+def test_rows_after_a_stray_end_of_the_table_are_offered() -> None:
+    sheets = read_sheets("list.xls", b"<table><tr><td>Asha</table><tr><td>Dev</table>")
+    assert [sheet.values(0) for sheet in sheets] == [["Asha"], ["Dev"]]
+
+
+@pytest.mark.parametrize(
+    ("label", "codec", "name"),
+    [
+        ("GB2312", "gbk", "王堃"),
+        ("shift_jis", "cp932", "髙橋"),
+        ("windows-874", "cp874", "สมชาย"),
+        ("utf-16", "cp1252", "Müller"),
+    ],
+)
+def test_a_declared_encoding_is_read_as_browsers_read_it(label: str, codec: str, name: str) -> None:
+    page = f'<meta charset="{label}">{name}' * 2
+    assert decode_text(page.encode(codec)) == page
+
+
+def test_a_space_as_wide_as_a_percent_sign_makes_no_percentage() -> None:
+    book = openpyxl.Workbook()
+    book.worksheets[0].cell(1, 1, 85).number_format = "0_%"
+    data = io.BytesIO()
+    book.save(data)
+    assert read_sheets("marks.xlsx", data.getvalue())[0].values(0) == ["85"]
+
+
 def test_markup_in_a_csv_file_is_text() -> None:
     (sheet,) = read_sheets("grades.csv", b"username,feedback\nmia,Use <table><td>")
     assert sheet.cells[1] == (2, ["mia", "Use <table><td>"])

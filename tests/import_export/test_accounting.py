@@ -15,11 +15,12 @@ from hypothesis import strategies as st
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.import_export.questions import html_text, qti12
-from lms_desktop.import_export.questions.conversion import ConvertedItem
-from lms_desktop.import_export.questions.reader import read_questions
+from lms_desktop.import_export.questions.conversion import ConvertedItem, QuestionFileError
+from lms_desktop.import_export.questions.reader import read_questions, read_typed_file
 from lms_desktop.import_export.questions.typed import items
 from lms_desktop.import_export.report import ImportStatus
 from lms_desktop.text.html_to_markdown import html_to_markdown
+from tests.documents.office_files import ENCRYPTED
 from tests.support.files.course_exports import pack, read_source
 from tests.support.files.typed_tests import word_file, word_run
 
@@ -117,6 +118,7 @@ def shown(item: QuizItem | None) -> list[str]:
         "If a<b and c=d>e, which is the largest?",
         "Why does a program need #include <stdio.h> here?",
         "What does vector<int> hold?",
+        "What does std::vector<std::string> hold?",
         "What does <?php echo 5; ?> print?",
     ],
 )
@@ -140,6 +142,7 @@ def test_a_comparison_stays_beside_a_tag_of_the_same_name(write: Writer) -> None
     ("html", "text"),
     [
         ("<p>One<p>Two", "One Two"),
+        ("<table x:str border=0><tr><td x:num>One<td>Two</table>", "One Two"),
         ("<table border><tr><td nowrap>One<td align=left>Two</table>", "One Two"),
         ("<p class=MsoNormal>One<o:p></o:p></p>Two<br/>", "One Two"),
         ("<font face=Times New Roman>One <span data-id>Two", "One Two"),
@@ -219,7 +222,37 @@ def test_words_that_the_html_parser_drops_are_named() -> None:
     result = first_question(moodle_xml("What does <title> hold in 2 languages?", "yes", "no"))
 
     assert result.status is ImportStatus.CHANGED
-    assert missing("hold", "in", "2", "languages") in result.notes
+    assert missing("title", "hold", "in", "2", "languages") in result.notes
+
+
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        ("Why #include <map> here?", ["map"]),
+        ("Is x<y size=3 and z>2?", ["y", "size", "3", "and", "z"]),
+        ("Is a<b c=d and e>f?", ["c", "d", "and", "e"]),
+    ],
+)
+def test_text_that_was_taken_for_an_unclosed_tag_is_named(text: str, words: list[str]) -> None:
+    assert first_question(moodle_xml(text, "yes", "no")).notes == (missing(*words),)
+
+
+@pytest.mark.parametrize("formula", [r"{\color{red}2x}", r"{\bf 2x}"])
+def test_a_tex_switch_does_not_show_the_key(formula: str) -> None:
+    item = first_question(typed_text("Which?", rf"\({formula}\)", r"\(3x\)")).item
+
+    assert item is not None
+    assert not re.search("color|bf", repr(item.body))
+
+
+@pytest.mark.parametrize(
+    ("data", "reason"),
+    [(ENCRYPTED, "has a password"), (word("Which?", "yes", "no")[:-30], "Word file is damaged")],
+    ids=["password", "truncated"],
+)
+def test_an_unusable_word_file_is_refused_with_its_reason(data: bytes, reason: str) -> None:
+    with pytest.raises(QuestionFileError, match=reason):
+        read_typed_file(data)
 
 
 @pytest.mark.parametrize("write", FORMATS)

@@ -13,6 +13,7 @@ from lms_desktop.assessment.text import item_html, item_plain_text
 from lms_desktop.assessment.types.base import ItemBody
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.import_export.courses.model import CourseFileError, CourseModel, CourseQuestion, ImportChoice
+from lms_desktop.import_export.courses.oatutor import texts
 from lms_desktop.import_export.courses.oatutor.collection import OATutorCollection
 from lms_desktop.import_export.courses.oatutor.files import MAX_FILE_BYTES, OATutorFiles
 from tests.support.files.course_exports import pack, png, read_source
@@ -334,3 +335,9 @@ def test_an_incomplete_download_is_not_imported_as_loose_files(tmp_path: Path) -
     assert OATutorFiles.open(archive) is None
     with pytest.raises(CourseFileError, match="Download it again"):
         read_source(archive, tmp_path)
+
+
+def test_words_that_the_converter_loses_are_named(convert: Convert, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(texts, "escape_markdown", lambda text: text.replace("twice", ""))
+    (note,) = convert(step("Add 2 twice.", "4")).notes
+    assert "missing: twice." in note

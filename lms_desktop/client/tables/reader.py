@@ -122,7 +122,7 @@ def _is_html(name: str, data: bytes) -> bool:
 def _read_workbook(data: bytes) -> Iterator[Sheet]:
     result = read_cells(data)
     if result.problem:
-        too_large = N_("The workbook is too large to read. Copy the list into a new workbook.")
+        too_large = N_("The workbook is too large or damaged. Copy the list into a new workbook.")
         raise CsvFormatError(_(_WORKBOOK_PROBLEMS.get(result.problem, too_large)))
     for number, sheet in enumerate(result.worksheets[:MAX_SHEETS], 1):
         fill_down(sheet.rows, sheet.merged)

@@ -155,7 +155,7 @@ def _cell_text(value: Any, number_format: str) -> str:
 
 
 def _is_percentage(number_format: str) -> bool:
-    return "%" in re.sub(r'"[^"]*"|\\.', "", number_format)
+    return "%" in re.sub(r'"[^"]*"|[\\_*].', "", number_format)
 
 
 def simplify_percentages(package: OfficePackage) -> None:
@@ -266,9 +266,21 @@ def read_html_tables(data: bytes) -> list[Worksheet]:
     if document.is_cut or not document.root.xpath("//table//td"):
         raise OfficeError("damaged")
     apply_styles(document.root)
-    for table in document.root.xpath("//table//table"):
+    _show_form_values(document.root)
+    for table in tables:
         table.drop_tree()
-    return sorted(map(_read_html_table, tables), key=lambda sheet: -len(sheet.rows))
+    sheets = map(_read_html_table, (*tables, document.root))  # A stray </table> leaves rows outside.
+    return sorted(sheets, key=lambda sheet: -len(sheet.rows))
+
+
+def _show_form_values(root: Element) -> None:
+    """Reduce each field to its value. A drop-down list of the marks 1 and 2 would otherwise read as 12."""
+    for field in root.xpath("//select | //input[not(@type) or @type = 'text' or @type = 'number']"):
+        options = field.xpath(".//option[@selected]") or field.xpath(".//option")
+        value = options[0].text if options else field.get("value")
+        field.clear(keep_tail=True)
+        field.tag = "span"
+        field.text = value
 
 
 def _read_html_table(table: Element) -> Worksheet:

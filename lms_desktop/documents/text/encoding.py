@@ -7,7 +7,17 @@ from typing import Final
 from lms_desktop.text.prose import ANSWER_FILE_NAME
 
 _BINARY: Final = re.compile(rb"[\0-\x06\x0e-\x1a]")
-_DECLARED_ENCODING: Final = re.compile(rb"<meta[^>]+charset=[\"']?(?!iso-8859-1\b)([\w-]+)", re.IGNORECASE)
+_DECLARED_ENCODING: Final = re.compile(rb"<meta[^>]+charset=[\"']?([\w-]+)")
+_BROWSER_CODECS: Final = {
+    "euc-kr": "cp949",
+    "gb2312": "gb18030",
+    "iso-8859-1": "cp1252",
+    "iso-8859-9": "cp1254",
+    "ks_c_5601-1987": "cp949",
+    "shift_jis": "cp932",
+    "windows-874": "cp874",
+}
+"""Labels that browsers read as a larger encoding than Python does (WHATWG Encoding, section 4.2)."""
 
 
 def decode_file(name: str, data: bytes) -> str | None:
@@ -37,7 +47,9 @@ def decode_text(data: bytes) -> str | None:
 
 def _decode_legacy(data: bytes) -> str:
     """Use the encoding that an HTML file declares, or else Windows-1252."""
-    for name in _DECLARED_ENCODING.findall(data[:2_000]):
+    for label in map(bytes.decode, _DECLARED_ENCODING.findall(data[:2_000].lower())):
         with contextlib.suppress(LookupError, ValueError):
-            return data.decode(name.decode())
+            text = data.decode(_BROWSER_CODECS.get(label, label))
+            if b"<meta" in text.encode().lower():  # Otherwise the label is wrong, as "utf-16" always is.
+                return text
     return data.decode("cp1252", "replace")

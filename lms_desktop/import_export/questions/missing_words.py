@@ -1,12 +1,13 @@
 """Checks that an imported question has every word and number of its source.
 
-The check reads HTML with patterns of its own, and shares no code with the converter. Otherwise it could not
-notice what the converter's parser drops.
+The check reads HTML with patterns, not with the converter's parser. Otherwise it could not notice what that
+parser drops.
 """
 
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from functools import partial
 from html import unescape
 from itertools import chain, pairwise
 from typing import Any, Final
@@ -18,6 +19,8 @@ from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.text import item_html
 from lms_desktop.assessment.types.true_false import TrueFalse
 from lms_desktop.i18n import _
+from lms_desktop.text.html_policy import VOID_TAGS
+from lms_desktop.text.stray_brackets import ATTRIBUTES
 
 _MAX_LISTED_WORDS: Final = 12
 _WORD: Final = re.compile(r"[^\W\d_]+|\d+")
@@ -27,8 +30,9 @@ _NOT_TEXT: Final = re.compile(
     r"|<(?:!doctype|\?xml)[^<>]*>|<!\[cdata\[|\{mlang[^{}]*\}|\[/?(?:la)?tex\]",
     re.DOTALL | re.IGNORECASE,
 )
-_TAG: Final = re.compile(r"""</?([a-z][\w:-]*+)(\s(?>(?:="[^"]*+"|='[^']*+'|[^<>])*))?/?>""", re.IGNORECASE)
+_TAG: Final = re.compile(rf"</?([a-z][\w:-]*+)(\s{ATTRIBUTES})?/?>", re.IGNORECASE)
 _BARE_WORD: Final = re.compile(r"\s+[\w.]++(?![-:]|\s*=)")
+_NEEDS_NO_END: Final = VOID_TAGS | {"body", "dd", "dt", "html", "li", "p", "tbody", "td", "th", "tr"}
 _WITHIN_WORDS: Final = frozenset({"a", "b", "code", "em", "font", "i", "s", "span", "strong", "u"})
 
 
@@ -70,12 +74,15 @@ def _strings(value: Any) -> Iterator[str]:
 
 
 def _words(html: str) -> list[str]:
-    text = _TAG.sub(_replace_tag, _NOT_TEXT.sub(" ", html))
+    closed = _NEEDS_NO_END.union(re.findall(r"</([\w:-]+)", html.lower()))
+    text = _TAG.sub(partial(_replace_tag, closed), _NOT_TEXT.sub(" ", html))
     return _WORD.findall(unescape(text).casefold())
 
 
-def _replace_tag(tag: re.Match[str]) -> str:
+def _replace_tag(closed: frozenset[str], tag: re.Match[str]) -> str:
     name = tag[1].lower()
     if len(name) == 1 and _BARE_WORD.match(tag[2] or ""):
         return tag[0]  # It is a comparison, as in "a<b and b>c".
+    if name not in closed and not tag[0].endswith("/>") and (len(name) == 1 or not tag[2]):
+        return tag[0]  # It may be text, as in "#include <map>".
     return "" if name in _WITHIN_WORDS else " "

@@ -18,6 +18,7 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.numbers import parse_quantity
 from lms_desktop.assessment.types.base import InvalidItemError
+from lms_desktop.documents.office.package import is_encrypted_ooxml
 from lms_desktop.i18n import _
 from lms_desktop.import_export.questions.conversion import (
     ConvertedItem,
@@ -116,7 +117,9 @@ def is_typed_file(data: bytes) -> bool:
 
 
 def read_typed_file(data: bytes) -> TypedSource | None:
-    """Return a file's text if it `is_typed_file`. Raises `QuestionFileError` for a damaged Word file."""
+    """Return a file's text if it `is_typed_file`. Raises `QuestionFileError` for an unusable Word file."""
+    if is_encrypted_ooxml(data):
+        raise QuestionFileError(_("The file has a password"), hint=_("Save a copy without one."))
     if is_word_file(data):
         source = TypedSource()
         source.read_word(data)

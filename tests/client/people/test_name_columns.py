@@ -31,6 +31,7 @@ LISTS = {
         "No,Surname,Majina\n1,Larsen,Mia Sol\n2,Demir,Yusuf Ali",
         ["Mia Sol Larsen", "Yusuf Ali Demir"],
     ),
+    "surnames of one character": ("No,Xing,Ming\n1,王,小明\n2,李,大伟", ["王 小明", "李 大伟"]),
     "a known name": ("Name,Town\nMia,Oslo\nYusuf,Izmir", ["Mia", "Yusuf"]),
 }
 

@@ -112,7 +112,8 @@ def _sample(table: Sheet, column: int) -> list[str]:
 
 
 def _is_words(text: str) -> bool:
-    return len(text) > 1 and any(map(str.isalpha, text)) and not _CODE.search(text)
+    is_initial = len(text) == 1 and text.lower() != text.upper()  # A Chinese surname is one character.
+    return not is_initial and any(map(str.isalpha, text)) and not _CODE.search(text)
 
 
 def _is_heading_text(text: str) -> bool:

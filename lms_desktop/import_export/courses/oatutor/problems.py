@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
+from html import escape
 
 from msgspec.structs import replace
 
@@ -24,7 +25,13 @@ from lms_desktop.import_export.courses.oatutor.keys import TypedBody, Unmarkable
 from lms_desktop.import_export.courses.oatutor.licences import attribution
 from lms_desktop.import_export.courses.oatutor.notation import Wording, read_wording
 from lms_desktop.import_export.courses.oatutor.recomputation import contradicted_formula
-from lms_desktop.import_export.courses.oatutor.texts import VARIABLE, fill_variables, to_markdown
+from lms_desktop.import_export.courses.oatutor.texts import (
+    FIGURE,
+    VARIABLE,
+    fill_variables,
+    split_formulas,
+    to_markdown,
+)
 from lms_desktop.import_export.courses.parsing import clean_title
 from lms_desktop.import_export.questions.conversion import ConvertedItem, convert_item, unsupported
 from lms_desktop.import_export.questions.html_text import TextImporter
@@ -102,6 +109,7 @@ class _StepConverter:
         self._lesson = lesson
         self._notes = texts.notes
         self._images = texts.images
+        self._expected = texts.expected
         self._folder = f"{POOL}/{problem.name}"
 
     def convert(self, name: str) -> QuizItem:
@@ -157,7 +165,7 @@ class _StepConverter:
             source = title
             title = ""
         text = self._markdown(source)
-        title = item_plain_text(self._markdown(title))
+        title = item_plain_text(to_markdown(title, self._add_figure))
         if hint.type == "hint":
             return [PracticeHint(text, title)] if text else []
         try:
@@ -206,6 +214,7 @@ class _StepConverter:
         return [fill_variables(text, variables) for text in texts]
 
     def _markdown(self, text: str) -> str:
+        self._expected.append(escape(FIGURE.sub(" ", " ".join(split_formulas(text)))))
         return to_markdown(text, self._add_figure)
 
     def _add_figure(self, name: str) -> str:

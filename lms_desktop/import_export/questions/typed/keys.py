@@ -40,6 +40,7 @@ _STYLES: Final = {
 _FORMULA_MARK: Final = re.compile(
     r'(?: mathvariant="bold(?:-italic)?"| math(?:color|background)="[^"]*")(?=[^<>]*>([^<>]*))'
     r"|\\(?:mathbf|boldsymbol|bm|boxed|underline|(?:text)?color\{[\w#]+\}|textbf)(?=\s*\{([^{}]*))"
+    r"|(?<!\w)\\(?:bf(?![a-z])|color\{[\w#]+\})"  # These apply to the rest of their group.
 )
 """Emphasis in MathML or TeX. One of the groups is the symbol that it applies to."""
 _UNEMPHASISED: Final = {' mathvariant="bold"': ' mathvariant="normal"', r"\textbf": r"\text"}

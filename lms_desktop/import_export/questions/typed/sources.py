@@ -27,7 +27,7 @@ _LABEL_KINDS: Final = (LineKind.NUMBER, LineKind.OPTION)
 def is_word_file(data: bytes) -> bool:
     with suppress(zipfile.BadZipFile, ValueError, NotImplementedError):
         return any(name.startswith("word/") for name in zipfile.ZipFile(io.BytesIO(data)).namelist())
-    return False
+    return data.startswith(b"PK") and b"word/document" in data  # It is damaged.
 
 
 class TypedSource:
