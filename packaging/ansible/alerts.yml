@@ -28,8 +28,18 @@ groups:
         annotations:
           summary: LMS Desktop is stopped or has no school on {{ $labels.instance }}. Run lms-desktop doctor there.
 
+      # An outage is left to the first two rules only while one of them sees it. They miss a storage computer
+      # that is cut off or needs a repair, because it reports itself as online.
       - alert: LmsHealthError
-        expr: max by (job, area) (lms_desktop_errors{area!~"quorum|storage_computer"}) > 0
+        expr: >-
+          max by (job, area) (lms_desktop_errors) > 0
+          unless on (job, area) (
+            lms_desktop_errors{area=~"quorum|storage_computer"}
+            and on (job) (
+              max by (job) (lms_desktop_quorum) == 0
+              or max by (job, id) (lms_desktop_computer_up{storage="true"}) == 0
+            )
+          )
         for: 15m
         labels:
           severity: warning

@@ -74,6 +74,24 @@ tests:
             exp_annotations:
               summary: The school has an error (backup). Run lms-desktop doctor on a storage computer.
 
+  - name: a storage computer that is cut off is reported, although it sees itself as online
+    interval: 1m
+    input_series:
+      - {series: 'lms_desktop_quorum{job="lab",instance="a"}', values: 1x15}
+      - {series: 'lms_desktop_quorum{job="lab",instance="c"}', values: 0x15}
+      - {series: 'lms_desktop_computer_up{job="lab",instance="a",id="1",name="a",storage="true"}', values: 1x15}
+      - {series: 'lms_desktop_computer_up{job="lab",instance="a",id="3",name="c",storage="true"}', values: 0x15}
+      - {series: 'lms_desktop_computer_up{job="lab",instance="c",id="1",name="a",storage="true"}', values: 0x15}
+      - {series: 'lms_desktop_computer_up{job="lab",instance="c",id="3",name="c",storage="true"}', values: 1x15}
+      - {series: 'lms_desktop_errors{job="lab",instance="a",area="storage_computer"}', values: 1x15}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: LmsHealthError
+        exp_alerts:
+          - exp_labels: {job: lab, area: storage_computer, severity: warning}
+            exp_annotations:
+              summary: The school has an error (storage_computer). Run lms-desktop doctor on a storage computer.
+
   - name: stale and missing metrics are not mistaken for health
     interval: 1m
     input_series:
