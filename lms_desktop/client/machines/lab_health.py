@@ -30,7 +30,7 @@ MAX_NAMES_IN_FINDING = 30
 FILE_ALARMS = frozenset((Alarm.BLOB_STORE_FULL, Alarm.BLOB_STORE_DAMAGED, Alarm.BLOBS_MISSING))
 SPACE_ALARMS = frozenset((Alarm.DISK_LOW, Alarm.BLOB_STORE_FULL))
 LOST_FILE_ALARMS = frozenset((Alarm.BLOBS_MISSING, Alarm.BLOB_STORE_DAMAGED, Alarm.BACKUP_DAMAGED))
-_RESTATED_ALARMS = frozenset((Alarm.JOINING, Alarm.DISK_LOW, Alarm.BACKUP_OVERDUE, Alarm.SNAPSHOTS_LARGE))
+_RESTATED_ALARMS = frozenset((Alarm.JOINING, Alarm.DISK_LOW, Alarm.SNAPSHOTS_LARGE))
 """Alarms of the observing node to which another finding leaves nothing to add."""
 
 
@@ -334,6 +334,10 @@ def _assess_quorum(lab: Lab, verdict: LabHealth) -> list[Finding]:
 
 
 def _assess_alarms(lab: Lab) -> list[Finding]:
+    restated = set(_RESTATED_ALARMS)
+    # Only the alarm reveals a first backup that neither finishes nor fails.
+    if lab.backups and _assess_latest_backup(lab.backups).state is Health.FAULT:
+        restated.add(Alarm.BACKUP_OVERDUE)
     return [
         Finding(
             active.alarm.value,
@@ -342,7 +346,7 @@ def _assess_alarms(lab: Lab) -> list[Finding]:
             active.remedy,
         )
         for active in lab.alarms
-        if active.alarm not in _RESTATED_ALARMS
+        if active.alarm not in restated
     ]
 
 

@@ -217,6 +217,14 @@ def test_a_failed_or_overdue_backup_is_an_error(
     assert errors(assess_lab(observe_lab([machine("A", "leader")], STATUS, backups=backups))) == areas
 
 
+@pytest.mark.parametrize(("failed_ms", "areas"), [(0, ["backup_overdue"]), (1, ["backup"])])
+def test_a_first_backup_that_never_finishes_is_one_error(failed_ms: int, areas: list[str]) -> None:
+    state = BackupState("/mnt/backup", 2, 14, False, None, None, failed_ms, "", "", None, False)
+    status = replace(STATUS, alarms=(ActiveAlarm(Alarm.BACKUP_OVERDUE, (("reason", ""),)),))
+    lab = observe_lab([machine("A", "leader")], status, backups=LabBackups(state, 10 * DAY))
+    assert errors(assess_lab(lab)) == areas
+
+
 @pytest.mark.parametrize(
     ("is_storage", "silent_ms", "kinds"),
     [
