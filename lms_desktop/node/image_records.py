@@ -28,10 +28,11 @@ from lms_desktop.node.storage import database, migrations
 from lms_desktop.node.storage.log_storage import LEDGER_FILE, LogStorage, disk_full_error
 from lms_desktop.node.storage.segment_files import SEGMENTS_DIR
 from lms_desktop.node.transport.clients import RpcClient
-from lms_desktop.node.transport.cluster_file import LocalMachine
+from lms_desktop.node.transport.cluster_file import LocalMachine, load_cluster_info
 from lms_desktop.node.transport.sockets import Context
 from lms_desktop.protocol.consensus import HardState, Position
 from lms_desktop.protocol.peers import GetLogEntry
+from lms_desktop.school.machines.machines import storage_node_ids
 from lms_desktop.system import filesystem
 from lms_desktop.wire import InvalidDataError
 
@@ -75,6 +76,24 @@ def keep(folder: Path) -> None:
             ),
         )
     filesystem.fsync_directory(folder)
+
+
+def require_workstation(folder: Path) -> None:
+    """Raise `NodeError` if a stopped node is a storage node.
+
+    `keep` deletes its files and its vote. Its records are then only a cache, which cannot restore a school.
+    """
+    cluster = load_cluster_info(folder)
+    if cluster is None or not _has_whole_log(folder):
+        return
+    with migrations.connect_read_only(folder / LEDGER_FILE) as db:
+        is_storage = cluster.machine in storage_node_ids(db)
+    if is_storage:
+        raise NodeError(
+            translatable("This is a storage computer, and its copy of the school's files would be deleted"),
+            location=str(folder),
+            hint=translatable("Take the image from a workstation, or stop using this one for storage first."),
+        )
 
 
 def _has_whole_log(folder: Path) -> bool:

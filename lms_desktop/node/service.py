@@ -106,6 +106,8 @@ def _reset(options: NodeOptions) -> None:
             ),
         )
     if options.keep_records:
+        if not options.discard_work:
+            image_records.require_workstation(options.data)
         image_records.keep(options.data)
     else:
         clear_data_dir(options.data)

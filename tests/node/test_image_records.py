@@ -195,6 +195,24 @@ def test_computer_with_an_image_can_create_a_school(school: ProcessCluster, tmp_
         assert_set_aside(founder, "set aside the records")
 
 
+def test_storage_computer_is_not_emptied_for_an_image(school: ProcessCluster, tmp_path: Path) -> None:
+    options = ["--reset-identity", "--keep-records", "--data"]
+    (storage,) = school.machines
+    workstation = school.add("W")
+    (workstation.data / PROVISIONING_FILE).write_bytes(school.provisioning(storage))
+    workstation.start("--laptop", "on")
+    until(lambda: workstation.state == storage.state)
+    workstation.stop()
+    storage.stop()
+
+    with pytest.raises(NodeError, match="storage computer"):
+        service._reset(parse_options([*options, str(storage.data)]))
+    assert (storage.data / KEY_FILE).exists()
+    for _ in range(2):
+        service._reset(parse_options([*options, str(workstation.data)]))
+    assert not (workstation.data / KEY_FILE).exists()
+
+
 def test_keeping_records_that_do_not_exist_deletes_nothing(tmp_path: Path) -> None:
     (tmp_path / KEY_FILE).touch()
     with pytest.raises(NodeError, match="whole log"):
