@@ -49,7 +49,7 @@ def main(arguments: Sequence[str]) -> int:
     remove = add_command(commands, "remove", _("remove computers from the school"), _remove, has_dry_run=True)
     remove.add_argument("computers", nargs="*", metavar="COMPUTER", help=computer_help)
     remove.add_argument("--replaced", action="store_true", help=_("remove re-imaged computers' old entries"))
-    remove.add_argument("--force", action="store_true", help=_("even if it is on or has unsynced work"))
+    remove.add_argument("--force", action="store_true", help=_("even if it is on or work may be lost"))
 
     options = parse_arguments(parser, arguments)
     if options.command == "list":
@@ -221,7 +221,8 @@ def _require_safe_removal(overview: MachinesOverview, computer: str, *, is_force
     if is_forced:
         return
     hint = _("To remove it anyway, add --force.")
-    if member.unsynced and all(row.machine != member.machine for row in overview.old_entries):
+    has_data = all(row.machine != member.machine for row in overview.old_entries)
+    if has_data and member.unsynced:
         raise InvalidInputError(machines.format_removal_warning(member), hint=hint)
     if member.online:
         raise InvalidInputError(_("{name} is online.").format(name=member.name), hint=hint)
@@ -232,3 +233,5 @@ def _require_safe_removal(overview: MachinesOverview, computer: str, *, is_force
             ),
             hint=_("To remove that one too, use {id}.").format(id=f"{ID_PREFIX}{member.machine}"),
         )
+    if has_data and (warning := overview.files_warning(member)):
+        raise InvalidInputError(warning, hint=hint)

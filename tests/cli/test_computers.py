@@ -3,20 +3,24 @@
 import asyncio
 import json
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, nullcontext
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec import structs
 
+from lms_desktop.cli.computers import _require_safe_removal
 from lms_desktop.cli.main import main
-from lms_desktop.client.errors import InvalidFileError, NodeRequestError
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.config import Provisioning
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.node.recovery.archive import permit_rejoin
+from lms_desktop.protocol.local import MachineInfo, NodeStatus
+from lms_desktop.school.machines.machines import MachineIdentityRow
 from lms_desktop.trust.keyring import generate_join_token
 from tests.support.polling import until
 from tests.support.shell import Shell
@@ -105,6 +109,24 @@ def test_a_dead_storage_computer_is_reported_and_replaced(
     until(lambda: offline(shell) == ["B", "C"] and not shell.run("computers list", user="")["quorum"])
     assert 'lms_desktop_errors{area="quorum"} 1' in metrics(capsys)
     shell.run("computers remove B --wait 0", status=7)
+
+
+@pytest.mark.parametrize(
+    ("others_have_files", "is_replaced", "is_refused"),
+    [(False, False, True), (True, False, False), (False, True, False)],
+)
+def test_the_last_complete_copy_of_the_files_is_removed_only_by_force(
+    others_have_files: bool, is_replaced: bool, is_refused: bool
+) -> None:
+    off = MachineInfo(3, "C", False, 1, "voter", 9, 0, "1", "h", 1, 2, True, 0, 0, False, False, False, 1)
+    other = structs.replace(off, machine=2, name="B", online=True, has_all_files=others_have_files)
+    status = NodeStatus("voter", 2, 1, 9, 9, b"", b"", 0, True, ())
+    replaced = (MachineIdentityRow(3, "C", b"", True),) if is_replaced else ()
+    overview = machines.MachinesOverview((other, off), (), status, replaced=replaced)
+
+    _require_safe_removal(overview, "C", is_forced=True)
+    with pytest.raises(InvalidInputError, match="only copy") if is_refused else nullcontext():
+        _require_safe_removal(overview, "C", is_forced=False)
 
 
 def test_a_dead_gpu_host_is_an_error_and_a_dead_workstation_is_not(

@@ -157,6 +157,16 @@ class MachinesOverview:
             name=machine.name
         )
 
+    def files_warning(self, machine: MachineInfo) -> str:
+        """Return a warning against removing a machine while no other is known to have its files, or ""."""
+        is_storage = machine.storage_node or machine.role in VOTER_ROLES
+        if not is_storage or _has_all_files_without(self, machine):
+            return ""
+        return _(
+            "{name} may have the only copy of some files. Keep it on until another storage computer has "
+            "copied them all."
+        ).format(name=machine.name)
+
     def tutor_on(self, machine: MachineInfo) -> TutorState | None:
         """Return the state of the tutor that a machine hosts, or None if it is not a GPU host."""
         return next((tutor for tutor in self.tutors if tutor.number == machine.machine), None)

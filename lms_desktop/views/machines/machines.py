@@ -511,14 +511,18 @@ class MachinesPage(Page):
         text = _(
             "It will be disconnected from the other computers and will need a provisioning file to rejoin."
         )
+        sentences = (
+            api.format_removal_warning(machine),
+            self._overview.files_warning(machine) if self._overview else "",
+            self._gateway_warning(machine),
+            text,
+        )
         confirm(
             self,
             "machines.remove_ask",
             ConfirmPrompt(
                 _("Remove {name} from the school?").format(name=machine.name),
-                " ".join(
-                    filter(None, (api.format_removal_warning(machine), self._gateway_warning(machine), text))
-                ),
+                " ".join(filter(None, sentences)),
                 _("&Remove"),
                 danger=True,
             ),
