@@ -94,10 +94,21 @@ async def send_copies_of_earlier_keys(session: Session, paths: Iterable[Path]) -
             envelope = Envelope.parse(await asyncio.to_thread(path.read_bytes))
             is_signed = any(envelope.verify(session.cluster_id, key) for key in earlier)
             command = decode(OwnRecordSave, envelope.body)
-            # A thief with the old key must not get the new one to sign anything else.
-            if is_signed and envelope.author == student_id and command.type == PracticeResults.TYPE:
+            if is_signed and envelope.author == student_id and _is_plain_result(envelope, command):
                 command_id = CommandRef(student_id, envelope.client_session, envelope.seq)
                 await session.send(command, label=record_label(command.type), command_id=command_id)
+
+
+def _is_plain_result(envelope: Envelope, command: OwnRecordSave) -> bool:
+    """Return whether a copy does no more than `_write` would have made it do.
+
+    A thief with the old key must not get the new one to sign anything else. Declared files would use up the
+    student's quota, and a later sequence number could take the ID of the student's next command.
+    """
+    plain = OwnRecordSave(
+        PracticeResults.TYPE, command.course, None, envelope.author, command.slot, None, command.content
+    )
+    return envelope.seq == 0 and command == plain
 
 
 async def delete_copies(paths: Iterable[Path]) -> None:

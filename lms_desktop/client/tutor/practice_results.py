@@ -121,9 +121,8 @@ async def send_results(session: Session) -> None:
         return
     await session.wait_for_keys()
     async with session.feature_state(_ResultSendingLock):
-        copies = await practice_copies.list_copies(
-            session
-        )  # First, so that each one's autosave is sent below.
+        # Listed first, so that each one's autosave is sent below.
+        copies = await practice_copies.list_copies(session)
         if copies:
             await practice_copies.send_copies_of_earlier_keys(session, copies)
         courses: defaultdict[int, dict[str, _UnsentResults]] = defaultdict(dict)

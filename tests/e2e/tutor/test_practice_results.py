@@ -24,7 +24,7 @@ from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.records import decrypt_records, prepare_save, save_record
 from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
 from lms_desktop.client.recovery.restorer import restore_changes
-from lms_desktop.client.session import Role, Session
+from lms_desktop.client.session import CommandRef, Role, Session
 from lms_desktop.client.signin import signin
 from lms_desktop.client.tutor.mastery import AnswerTally
 from lms_desktop.client.tutor.practice import PracticeRound, QuizQuestion
@@ -32,6 +32,7 @@ from lms_desktop.client.tutor.practice_results import load_own_history, send_res
 from lms_desktop.client.tutor.reviews import load_class_skills, load_due_reviews, load_own_skills
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
+from lms_desktop.school import limits
 from lms_desktop.school.audit.audit import AuditFilter, list_audit_entries
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY
@@ -368,6 +369,10 @@ async def test_a_planted_copy_is_not_sent_after_a_key_reset(classroom: Classroom
     folder.mkdir(parents=True)
     (folder / "classmate.copy").write_bytes(mia.sign(yusuf.keys, command_id, command).raw)
     (folder / "thief.copy").write_bytes(mia.sign(mia.keys, command_id, other_type).raw)
+    with_files = msgspec.structs.replace(command, linked_bytes=limits.STUDENT_QUOTA_BYTES)
+    (folder / "quota.copy").write_bytes(mia.sign(mia.keys, command_id, with_files).raw)
+    later_id = CommandRef(mia.person.number, mia.client_session, 1)
+    (folder / "sequence.copy").write_bytes(mia.sign(mia.keys, later_id, command).raw)
     (folder / "damaged.copy").write_bytes(b"?")
 
     mia = await reset_keys(classroom, mia)
