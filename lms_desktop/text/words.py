@@ -34,6 +34,12 @@ def split_words(text: str) -> list[str]:
     return _WORD.findall(spaced)
 
 
+def count_words(text: str) -> int:
+    """Count the words between spaces. Each Chinese or Japanese character is one, as in word processors."""
+    spaced = CJK_RUN.sub(lambda run: f" {' '.join(run[0])} ", text)
+    return len(spaced.split())
+
+
 def content_words(text: str, language_code: str = "en") -> list[str]:
     """Return `split_words` without single letters and the stop words of English or `language_code`."""
     ignored = stop_words(language_code)

@@ -195,14 +195,17 @@ class InvitationsDialog(Dialog):
         async def on_sent(file: Path | None) -> None:
             if file is None:
                 await confirm_on_paper(self, self.messages)
-            self._printed |= printed
-            if file is not None:
-                await api.remember_invitations(self._context.session, file)
+                self._printed |= printed
+                return
+            if not printer.fromPage():  # A range of pages may leave codes out.
+                self._printed |= printed
+            await api.remember_invitations(self._context.session, file)
 
         pdf = await self._render_pdf()
-        await print_pdf(
+        dialog = await print_pdf(
             self, pdf, _("Invitations"), tasks=self.tasks, messages=self.messages, on_sent=on_sent
         )
+        printer = dialog.printer()
 
     def _choose_save_path(self) -> None:
         choose_save_path(self, _("Save invitations"), "invitations.pdf", self.save_to)

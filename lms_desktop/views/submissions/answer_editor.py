@@ -11,6 +11,7 @@ from lms_desktop.client.submissions.answer_autosaves import DIVIDER
 from lms_desktop.client.submissions.typed_answers import load_typed_answer
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.text.words import count_words
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.submissions.quarantine_dialog import QuarantineDialog
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, shortcut, vbox
@@ -157,5 +158,5 @@ class TypedAnswerEditor(QWidget):
                 self.text.setPlainText(previous)
 
     def _count_words(self) -> None:
-        count = len(self.text.toPlainText().split())
+        count = count_words(self.text.toPlainText())
         self._words.setText(ngettext("{n} word", "{n} words", count).format(n=count))

@@ -34,6 +34,7 @@ from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.school import limits
 from lms_desktop.system.limited_process import ResourceLimitError
+from lms_desktop.text.words import count_words
 from lms_desktop.views.viewer.archive_view import ArchiveView
 from lms_desktop.views.viewer.csv_view import CsvView
 from lms_desktop.views.viewer.file_actions import Siblings
@@ -494,7 +495,7 @@ def _summarize(content: PreviewContent) -> str:
     """Describe the content's length and whether it is truncated."""
     match content:
         case PlainText(is_prose=True):
-            count = len(content.text.split())
+            count = count_words(content.text)
             text = ngettext("{n} word", "{n} words", count).format(n=format_integer(count))
         case PlainText():
             count = content.text.count("\n") + 1

@@ -178,3 +178,20 @@ def test_invitations_stay_until_they_are_confirmed_on_paper(
         ines.press(f"on_paper.{answer}")
         ines.press("invitations.cancel")
     ines.wait_until_closed("invitations")
+
+
+def test_printing_a_range_of_pages_to_a_file_does_not_count_as_saving(ines: Actor, tmp_path: Path) -> None:
+    ines.press("nav.people")
+    ines.press("people.reset_many")
+    ines.find("reset.group").setCurrentText("All students")
+    ines.press("reset.ok", settle=False)
+    ines.reauthenticate()
+    ines.press("invitations.print", settle=False)
+    printing = ines.dialog("print")
+    printing.printer().setOutputFileName(str(tmp_path / "printed.pdf"))
+    printing.printer().setResolution(30)
+    printing.printer().setFromTo(1, 1)
+    printing.done(QPrintDialog.DialogCode.Accepted)
+    ines.wait_until(lambda: "Saved: printed.pdf" in ines.visible_text())
+    ines.press("invitations.cancel")
+    assert "have not been saved" in ines.visible_text()
