@@ -25,6 +25,7 @@ from lms_desktop.client.people.roster.comparison import (
 from lms_desktop.client.people.roster.files import RosterTable, recall_headings
 from lms_desktop.client.people.roster.groups import describe_group_review, list_group_reviews
 from lms_desktop.client.people.roster.name_columns import ignored_columns, suggest_columns
+from lms_desktop.client.people.roster.rows import RosterEntry
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
@@ -333,14 +334,15 @@ def _confirm_leavers(plan: RosterPlan, limit: int | None, problems: Sequence[str
     return {leaver.account.person for leaver in plan.departed}
 
 
+def _describe_skipped(entry: RosterEntry) -> str:
+    return _("Line {line} is skipped: {problem}.").format(line=entry.line, problem=entry.problem)
+
+
 def _row_problems(plan: RosterPlan) -> list[str]:
-    invalid = _("Line {line} is skipped: {problem}.")
     uncertain = _(
         "Line {line} is skipped: {name} may be the user {username}. Import the file in the app to decide."
     )
-    problems = [
-        invalid.format(line=entry.line, problem=entry.problem) for entry in plan.skipped if entry.active
-    ]
+    problems = [_describe_skipped(entry) for entry in plan.skipped if entry.active]
     if plan.unchecked_erasure and not plan.options.erasures_checked:
         problems.append(
             _("Remove erased people from every roster, then import once with --erasures-checked.")
@@ -383,6 +385,8 @@ def _describe(plan: RosterPlan, removes_leavers: bool, ended_enrolments: int) ->
     for change in plan.changed:
         lines.append(f"~ {change.account.name} ({change.account.username}): {describe_change(change)}")
     lines += [f"- {leaver.account.name} ({leaver.account.username})" for leaver in plan.departed]
+    # The other skipped rows are reported as problems.
+    lines += [_describe_skipped(entry) for entry in plan.skipped if not entry.active]
     summary = _(
         "New: {new}. Changed: {changed}. Unchanged: {unchanged}. Leavers: {leavers}. Skipped: {skipped}."
     )

@@ -416,6 +416,10 @@ async def check_tutor(link: NodeClient) -> list[Finding]:
         state = await link.call(GetTutorState(0), timeout_s=REQUEST_TIMEOUT_S)
     except ClientError:
         return [Finding("tutor", Health.UNKNOWN, _("The tutor's status is unavailable."))]
+    if state.location == "none":
+        # The GPU hosts have just gone quiet, as when they wait for a failed storage computer. Within seconds,
+        # one is back or this computer's tutor takes over. A host that stays off is one of the lab's errors.
+        return [Finding("tutor", Health.NOTE, str(state.message), _("Check again in a moment."))]
     if state.state in ("down", "unreachable"):
         message = str(state.message) or _("The tutor is not responding.")
         return [Finding("tutor", Health.FAULT, message, _("Check the log on the computer that runs it."))]

@@ -60,6 +60,8 @@ def run(options: NodeOptions) -> int:
         options.data.mkdir(mode=0o755, parents=True, exist_ok=True)
         if options.reset_identity:
             _reset(options)
+            kept = "kept" if options.keep_records else "deleted"
+            print(f"This computer's keys were deleted, and its copy of the school's records was {kept}.")
             return 0
         adjust_ballast(options.data)
         configure_logging(options.data, NODE_LOG)
@@ -67,7 +69,8 @@ def run(options: NodeOptions) -> int:
         with copy_warnings_to_stderr(), asyncio.Runner(loop_factory=new_selector_loop) as runner:
             runner.run(_serve(options, notifier))
     except (NodeError, InvalidDataError, OSError, sqlite3.Error) as error:
-        _log.error("node exiting: %s", error)
+        if _log.hasHandlers():  # Without a log file, this would go to standard error too.
+            _log.error("node exiting: %s", error)
         line = encode_line(as_text(error)) if options.embedded else f"lms-desktop node: {error}"
         print(line, file=sys.stderr, flush=True)
         return error.exit_status if isinstance(error, NodeError) else EXIT_FAILURE

@@ -484,6 +484,17 @@ def test_a_roster_import_names_the_columns_that_it_ignores(shell: Shell) -> None
     assert result["warnings"] == ["Columns that are not imported: Office."]
 
 
+def test_a_disabled_active_directory_account_is_listed_as_skipped(
+    shell: Shell, capsys: pytest.CaptureFixture[str]
+) -> None:
+    Path("roster.csv").write_text("Enabled,Name,SamAccountName\nTrue,Zoe Quist,zq1\nFalse,Dev Patel,dp2\n")
+    assert main([*IMPORT.split(), "--role", "student", "--dry-run", "--credentials", "admin"]) == 0
+    output = capsys.readouterr().out
+    assert "+ Zoe Quist" in output
+    assert "+ Dev Patel" not in output
+    assert "Line 3 is skipped: the file marks this person as inactive." in output
+
+
 def test_a_script_must_declare_the_columns_that_seem_to_hold_surnames(shell: Shell) -> None:
     Path("roster.csv").write_text("Paterno,Materno,Nombres\nRuiz,Vega,Ana\nDemir,Soto,Luz\n")
     shell.run_without_writes(f"{IMPORT} --role student", status=ExitStatus.BAD_INPUT)

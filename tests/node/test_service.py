@@ -103,7 +103,9 @@ def test_configuration_errors_exit_with_status_78(machine: NodeProcess) -> None:
     assert str(machine.port) in errors
 
 
-def test_provisioning_file_is_used_once_and_deleted(tmp_path: Path) -> None:
+def test_provisioning_file_is_used_once_and_deleted(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
     with process_cluster(tmp_path / "lab", "A") as cluster:
         (first,) = cluster.machines
         joiner = cluster.add("B")
@@ -117,6 +119,7 @@ def test_provisioning_file_is_used_once_and_deleted(tmp_path: Path) -> None:
 
         process = run("node", "--data", str(joiner.data), "--reset-identity")
         assert process.communicate(timeout=WAIT_S)[1] == ""
+        assert "keys were deleted" in capfd.readouterr().out
         assert process.returncode == 0
         assert list(joiner.data.iterdir()) == []
         file.write_bytes(cluster.provisioning(first))
@@ -125,7 +128,7 @@ def test_provisioning_file_is_used_once_and_deleted(tmp_path: Path) -> None:
         assert joiner.number != number
 
         process = run("node", "--data", str(first.data), "--reset-identity")
-        assert "already using this data folder" in process.communicate(timeout=WAIT_S)[1]
+        assert process.communicate(timeout=WAIT_S)[1].count("already using this data folder") == 1
         assert process.returncode == 1
         assert (first.data / "ledger.db").exists()
 

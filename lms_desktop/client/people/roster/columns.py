@@ -52,7 +52,7 @@ _HEADINGS = {
         r"class(es?|name)? sections? (course|cohort)\d* enrolledin assignedto klassen? homeroom "
         "(reg|registration|tutor|form|home|class|teaching|roll)(group|class|form) reg form"
     ),
-    RosterField.STATUS: "status enableduser active suspended deleted",
+    RosterField.STATUS: "status enableduser enabled active suspended deleted",
 }
 _FALLBACK_CLASSES = "groupe?s? gruppe grupo clase curso seccion division advisory classcode"
 """Ambiguous headings, which are taken to mean classes only if no other column holds classes."""
