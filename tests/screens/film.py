@@ -120,7 +120,7 @@ class Actor(GuiDriver):
     def find_rows(self, title: str) -> list[QPushButton]:
         """Leave out notifications, because one that names an assignment may open a message about it."""
         rows = super().find_rows(title)
-        return [row for row in rows if not row.objectName().startswith("dashboard.notification.")]
+        return [row for row in rows if not row.objectName().startswith("notification.")]
 
 
 class Lesson:

@@ -3,33 +3,61 @@
 Each image is the scene of the same name, with the demo's full class if `week_six` has that scene.
 """
 
+import asyncio
 import os
 import shutil
-import subprocess
-import sys
 import tempfile
+import time
 from pathlib import Path
 
-from lms_desktop.demo.school import ZONE
+from lms_desktop.demo.school import ZONE, DemoSchool
+from lms_desktop.views.shell.event_loop import QtEventLoop
+from lms_desktop.views.shell.offscreen import SIZE
+from lms_desktop.views.widgets.theme import make_application, theme
+from tests.screens import capture
+from tests.screens.attempts import capture_attempt
+from tests.screens.quiz_results import quiz_result_screens
+from tests.screens.week_six import capture_week_six
+from tests.support.small_school.seed import seed_small_school
+from tests.views.camera import Camera
 
 IMAGES = Path(__file__).parents[2] / "docs" / "images"
-TAKEN_SEPARATELY = {"demo-launcher.png", "tutor-citation.png", "web-page.png"}
+TAKEN_SEPARATELY = {"tutor-citation", "web-page"}
 """docs/development/releasing.md says how."""
 
 
-def run_tour(module: str, *arguments: str) -> None:
-    environment = os.environ | {"TZ": ZONE}  # as on a computer in the school
-    subprocess.run([sys.executable, "-m", module, *arguments], env=environment, check=True)
+async def capture_small_school(camera: Camera, folder: Path) -> None:
+    """Run the parts of the screenshot tour that the guides have images from."""
+    school = DemoSchool(folder)
+    try:
+        await seed_small_school(school)
+        await capture.add_assistant(school)
+        await capture.capture_student(camera, school)
+        await capture.capture_instructor(camera, school)
+        await capture.capture_administrator(camera, school, folder)
+        await capture_attempt(camera, school)
+        await quiz_result_screens(camera, school)
+    finally:
+        await asyncio.to_thread(school.close)
+
+
+async def renew_images(work: Path) -> None:
+    names = [image.stem for image in IMAGES.glob("*.png") if image.stem not in TAKEN_SEPARATELY]
+    camera = Camera(work / "scenes", names, SIZE)
+    await capture_small_school(camera, work / "small")
+    await capture_week_six(camera, work / "week-six")
+    for name in names:
+        shutil.copyfile(work / "scenes" / f"{name}.png", IMAGES / f"{name}.png")
 
 
 def main() -> None:
-    with tempfile.TemporaryDirectory() as folder:
-        scenes = Path(folder, "light")
-        run_tour("tests.screens", folder, "--theme", "light", "--display", "1366x768")
-        run_tour("tests.screens.week_six", str(scenes))
-        for image in IMAGES.glob("*.png"):
-            if image.name not in TAKEN_SEPARATELY:
-                shutil.copyfile(scenes / image.name, image)
+    os.environ["TZ"] = ZONE  # as on a computer in the school
+    time.tzset()
+    loop = QtEventLoop(make_application())
+    asyncio.set_event_loop(loop)
+    theme.apply("light")
+    with loop, tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as work:
+        loop.run_until_complete(renew_images(Path(work)))
 
 
 if __name__ == "__main__":

@@ -21,6 +21,10 @@ from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.demo.content import algorithms, biology, discussions
 from lms_desktop.demo.content.people import CLASS_TITLE
 from lms_desktop.demo.content.timeline import school_date
+from lms_desktop.demo.launcher.cluster_watcher import ClusterWatcher
+from lms_desktop.demo.launcher.tour import POWER_OFF
+from lms_desktop.demo.launcher.window import SIZE as LAUNCHER_SIZE
+from lms_desktop.demo.launcher.window import DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.week_six import WeekSixSchool
 from lms_desktop.views.coursework.page import CourseworkPage
@@ -31,7 +35,7 @@ from lms_desktop.views.shell.event_loop import QtEventLoop
 from lms_desktop.views.shell.offscreen import SIZE
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.theme import make_application, theme
-from tests.views.barrier import wait_for_render
+from tests.views.barrier import wait_for_layout, wait_for_render, wait_until_shown
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_window, sign_in
 
@@ -146,6 +150,30 @@ async def capture_administrator(camera: Camera, window: AppWindow) -> None:
         await camera.capture_page(name, window, Route(route))
 
 
+def is_replicated(watcher: ClusterWatcher) -> bool:
+    """Return whether every running node has applied the new leader's first entry."""
+    last_old_entry = watcher.elections[-1].after
+    return all(node.applied > last_old_entry for node in watcher.states.values() if node.is_voter)
+
+
+async def capture_election(camera: Camera, school: DemoSchool) -> None:
+    """Power off the leader in the launcher, and capture the result of the election."""
+    launcher = DemoLauncherWindow(school)
+    launcher.resize(LAUNCHER_SIZE)
+    launcher.show()
+    try:
+        launcher.model.look_up()
+        await wait_until_shown(lambda: launcher.model.button.isEnabled() and launcher.watcher.leader)
+        assert launcher.watcher.leader is not None
+        launcher.picture.rows[launcher.watcher.leader.name].power.click()
+        await wait_until_shown(lambda: POWER_OFF in launcher.tour.done and is_replicated(launcher.watcher))
+        await wait_for_layout()
+        camera.capture("demo-launcher", launcher)
+    finally:
+        await launcher.shutdown()
+        launcher.close()
+
+
 async def capture_week_six(camera: Camera, folder: Path) -> None:
     """Seed the demo school in `folder`, and take each role's screenshots."""
     school = WeekSixSchool(folder)
@@ -158,6 +186,7 @@ async def capture_week_six(camera: Camera, folder: Path) -> None:
         ):
             async with signed_in(school, username) as window:
                 await capture(camera, window)
+        await capture_election(camera, school)
     finally:
         await asyncio.to_thread(school.close)
 
