@@ -32,7 +32,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.composition import LineEdit
-from lms_desktop.views.widgets.direction import PlainTextEdit
+from lms_desktop.views.widgets.direction import PlainTextEdit, logical_margins
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.lists import move_to_overflow
 from lms_desktop.views.widgets.number_fields import IntegerValidator
@@ -142,6 +142,7 @@ class PdfViewer(QWidget):
         self._page_field.setAlignment(Qt.AlignmentFlag.AlignCenter)
         self._page_field.returnPressed.connect(lambda: self.go_to(int(self._page_field.text() or self.page)))
         self._page_count_label = label("", "muted")
+        self._page_count_label.setContentsMargins(logical_margins(4, 0, 0, 0))
         self._zoom_out_button = icon_button(
             "minus", f"{area}.zoom_out", _("Zoom out (Ctrl+-)"), lambda: self.zoom(-1)
         )
