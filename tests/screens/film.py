@@ -1,7 +1,7 @@
 """Record the demo video: `python -m tests.screens.film [FILE]`.
 
 Drives the real app on three nodes under Xvfb with xdotool, and writes the screen, pointer and captions to an
-animated WebP file (default: `docs/images/film.webp`).
+animated WebP file (default: `docs/images/film.webp`). Sign-ins and the loading of the quiz are cut.
 """
 
 from __future__ import annotations
@@ -25,13 +25,14 @@ from PySide6.QtGui import (
     QGuiApplication,
     QImage,
     QPainter,
+    QPen,
     QPolygonF,
 )
-from PySide6.QtWidgets import QPushButton, QRadioButton
+from PySide6.QtWidgets import QApplication, QPushButton, QRadioButton
 
 from lms_desktop.demo.content import programming
 from lms_desktop.demo.launcher.window import DemoLauncherWindow
-from lms_desktop.demo.school import DemoSchool, due_in_days
+from lms_desktop.demo.school import ZONE, DemoSchool, due_in_days
 from lms_desktop.resources import resource
 from tests.e2e.gui.driver import GuiDriver, missing_tools, raise_window, run_in_qt_loop, x_server, xdotool
 from tests.e2e.gui.starter_files import FakeFileManager, open_workspace
@@ -47,6 +48,7 @@ FRAME_INTERVAL_MS = 200
 CAPTION_PAUSE_S = 3.5
 KEY_DELAY_MS = "35"
 CAPTION_HEIGHT = 56  # pixels
+CAPTION_BACKGROUND = "#1c2733"
 POINTER = QPolygonF([QPointF(*at) for at in ((0, 0), (0, 17), (4, 13), (7, 19), (10, 18), (7, 12), (12, 12))])
 ASSIGNMENT = "Search by Halves"
 QUIZ = "Quiz: check your understanding"
@@ -71,7 +73,8 @@ class Recorder:
         self._timer.start()
         await asyncio.sleep(CAPTION_PAUSE_S)
 
-    def stop(self) -> None:
+    def pause(self) -> None:
+        """Record nothing until the next caption."""
         self._timer.stop()
 
     def write(self, file: Path) -> None:
@@ -91,10 +94,13 @@ class Recorder:
     def _capture(self) -> None:
         self._ticks += 1
         frame = QImage(QSize(WINDOW_SIZE[0], WINDOW_SIZE[1] + CAPTION_HEIGHT), QImage.Format.Format_RGB32)
-        frame.fill(QColor("#1c2733"))
+        frame.fill(QColor(CAPTION_BACKGROUND))
         painter = QPainter(frame)
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
         painter.drawPixmap(0, 0, QGuiApplication.primaryScreen().grabWindow(0))
+        if dialog := QApplication.activeModalWidget():  # Xvfb has no window manager to frame it
+            painter.setPen(QPen(QColor(CAPTION_BACKGROUND), 2))
+            painter.drawRect(dialog.geometry())
         painter.setPen(QColor("white"))
         painter.setBrush(QColor("black"))
         painter.drawPolygon(POINTER.translated(QPointF(QCursor.pos())))
@@ -129,7 +135,7 @@ class Lesson:
     def __init__(self, folder: Path, recorder: Recorder) -> None:
         self._folder = folder
         self._caption = recorder.show_caption
-        self._stop = recorder.stop
+        self._pause = recorder.pause
         self.school = DemoSchool(folder / "school")
         self._people: list[Actor] = []
 
@@ -138,6 +144,10 @@ class Lesson:
         launcher = DemoLauncherWindow(self.school)
         launcher.resize(*WINDOW_SIZE)
         launcher.show()
+        launcher.model.look_up()
+        await eventually(
+            lambda: launcher.watcher.leader and launcher.model.button.isEnabled(), "the launcher"
+        )
         await self._caption("Three lab computers share the school's data. There is no server.")
         zofia = await self._sign_in("B", "zofia", "Zofia signs in on one of them.")
         await self._submit(zofia, launcher)
@@ -151,7 +161,7 @@ class Lesson:
         mia = await self._sign_in("A", "mia", "Next door, Mia has a programming lesson.")
         await self._run_tests(mia)
         await self._take_quiz(mia)
-        self._stop()
+        self._pause()
         for person in self._people:
             await person.sign_out_and_close()
         await launcher.shutdown()
@@ -167,12 +177,12 @@ class Lesson:
         await start_workspace(mia, exercise)
 
     async def _sign_in(self, node: str, username: str, caption: str) -> Actor:
+        self._pause()
         person = Actor(self.school, open_window(self.school, node))
         person.window.move(0, 0)
         self._people.append(person)
-        await self._caption(caption)
         await person.sign_in(username)
-        await asyncio.sleep(CAPTION_PAUSE_S)
+        await self._caption(caption)
         return person
 
     async def _submit(self, zofia: Actor, launcher: DemoLauncherWindow) -> None:
@@ -191,12 +201,13 @@ class Lesson:
         await self._caption("... just as the cluster's leader loses power.")
         await zofia.click_on(power)
         await eventually(lambda: not leader.is_alive, "the power cut")
-        await asyncio.sleep(0.5)
+        await asyncio.sleep(1.5)
         await zofia.activate()
         await zofia.click_on(submit)
         await zofia.wait_for_text("RECEIPT")
-        await self._caption("The other computers take over, and she gets a signed receipt.")
+        await self._caption("She still gets a signed receipt ...")
         await raise_window(launcher)
+        await self._caption("... because the other two computers have elected a new leader.")
         await zofia.click_on(power)
         await self._caption("The computer restarts, syncs automatically ...")
         await zofia.activate()
@@ -218,7 +229,7 @@ class Lesson:
         await omar.settle()
         await omar.click("grading.release")
         await omar.find("release.ok")
-        await asyncio.sleep(1)
+        await asyncio.sleep(2)
         await omar.click("release.ok")
         await omar.settle()
 
@@ -235,11 +246,6 @@ class Lesson:
         await zofia.click_on(source)
         await zofia.settle()
         await self._caption("... and opens the cited page.")
-        await zofia.fill("ask.question", "when do i have to hand this in")
-        await zofia.press_keys("Return")
-        await zofia.find("ask.exchange.2.records.open")
-        await zofia.settle()
-        await self._caption("It can also look up due dates, submissions and grades.")
 
     async def _run_tests(self, mia: Actor) -> None:
         await mia.click("nav.student")
@@ -255,8 +261,10 @@ class Lesson:
     async def _take_quiz(self, mia: Actor) -> None:
         await mia.click("nav.student")
         await mia.click_row(QUIZ)
+        self._pause()
         await mia.click("quiz.start")
         await mia.wait_for_text("Question 1 of")
+        await mia.settle()
         await self._caption("Quizzes and exams need no server either.")
         choices = [choice for choice in mia.page.findChildren(QRadioButton) if choice.isVisible()]
         await mia.click_on(next(choice for choice in choices if "log" in choice.accessibleName()))
@@ -271,6 +279,7 @@ def main(arguments: list[str]) -> int:
             return 2
         with x_server() as display:
             environment = {**os.environ, "DISPLAY": display, "QT_QPA_PLATFORM": "xcb", "LC_ALL": "C.UTF-8"}
+            environment["TZ"] = ZONE  # as on a computer in the school
             return subprocess.run(
                 [sys.executable, "-m", "tests.screens.film", str(file)], env=environment
             ).returncode
@@ -288,7 +297,7 @@ async def _record(folder: Path, file: Path) -> None:
     try:
         await lesson.run()
     finally:
-        recorder.stop()
+        recorder.pause()
         await asyncio.to_thread(lesson.school.close)
     await asyncio.to_thread(recorder.write, file)
 
