@@ -1,7 +1,7 @@
 """Record the demo video: `python -m tests.screens.film [FILE]`.
 
 Drives the real app on three nodes under Xvfb with xdotool, and writes the screen, pointer and captions to an
-animated WebP file (default: `docs/images/film.webp`). Sign-ins and the loading of the quiz are cut.
+animated WebP file (default: `docs/images/film.webp`). Sign-ins and moves between pages are cut.
 """
 
 from __future__ import annotations
@@ -153,9 +153,11 @@ class Lesson:
         await self._submit(zofia, launcher)
         omar = await self._sign_in("C", "omar", "The instructor signs in on another computer.")
         await self._grade(omar)
+        self._pause()
         await zofia.activate()
         await zofia.click("nav.grades")
         await zofia.wait_for_text("18 of 20")
+        await zofia.settle()
         await self._caption("Zofia sees her grade immediately.")
         await self._ask(zofia)
         mia = await self._sign_in("A", "mia", "Next door, Mia has a programming lesson.")
@@ -188,6 +190,7 @@ class Lesson:
     async def _submit(self, zofia: Actor, launcher: DemoLauncherWindow) -> None:
         path = self._folder / "my-search.pdf"
         path.write_bytes(resource("courses", "sample-halving-2.pdf").read_bytes() + b"\n")  # unique hash
+        self._pause()
         await zofia.click_row(ASSIGNMENT)
         await self._caption("She submits her assignment ...")
         await zofia.click("submission.drop.choose")
@@ -215,6 +218,7 @@ class Lesson:
         await self._caption("... and stores a copy of her submission.")
 
     async def _grade(self, omar: Actor) -> None:
+        self._pause()
         await omar.click_row(ASSIGNMENT)
         while omar.page._row.name != "Zofia Nowak":
             await omar.press_keys("j")
@@ -234,9 +238,12 @@ class Lesson:
         await omar.settle()
 
     async def _ask(self, zofia: Actor) -> None:
+        self._pause()
         await zofia.click("nav.student")
         await zofia.click_row("Sorting by Hand")
         await zofia.click("assignment.ask")
+        await zofia.find("ask.question")
+        await zofia.settle()
         await self._caption("Stuck? She asks the tutor, which runs in the lab too.")
         await zofia.fill("ask.question", QUESTION)
         await zofia.press_keys("Return")
@@ -248,6 +255,7 @@ class Lesson:
         await self._caption("... and opens the cited page.")
 
     async def _run_tests(self, mia: Actor) -> None:
+        self._pause()
         await mia.click("nav.student")
         await mia.click_row(programming.TITLE)
         await open_workspace(mia)
@@ -259,9 +267,9 @@ class Lesson:
         await mia.activate()
 
     async def _take_quiz(self, mia: Actor) -> None:
+        self._pause()
         await mia.click("nav.student")
         await mia.click_row(QUIZ)
-        self._pause()
         await mia.click("quiz.start")
         await mia.wait_for_text("Question 1 of")
         await mia.settle()
