@@ -271,9 +271,14 @@ def _receipt_text(session: Session, receipt: ReceiptDetails) -> printouts.Receip
     )
 
 
+def format_digest(file: FileEntry) -> str:
+    """Format a file's SHA-256 in groups of 16 digits, so that lines break between groups."""
+    return file.sha256.hex(" ", 8)
+
+
 def _format_file(file: FileEntry) -> str:
     size = _("{size} bytes").format(size=format_integer(file.size))
-    return f"{file.name}, {size}\nSHA-256 {file.sha256.hex()}"
+    return f"{file.name}, {size}\nSHA-256 {format_digest(file)}"
 
 
 def _replica_machines(receipt: Receipt) -> set[int]:

@@ -57,9 +57,11 @@ class ReceiptBox(QWidget):
         self.setLayout(vbox(self._card_layout, self.error_banner))
         self._poll_timer = QTimer(self, singleShot=True, interval=context.intervals.receipt_poll_ms)
         self._poll_timer.timeout.connect(self._refresh)
+        self.hide()
 
     def show_version(self, version: SubmissionRow | None) -> None:
-        """Show the receipt for `version`, or clear the box if it is None."""
+        """Show the receipt for `version`, or clear and hide the box if it is None."""
+        self.setVisible(version is not None)
         if version is None or self._version is None or version.submission != self._version.submission:
             self._show(None)
             self.error_banner.set_message("")
@@ -259,9 +261,8 @@ class ReceiptCard(Card):
         return grid
 
     def _digest_text(self, file: FileEntry) -> str:
-        """Format a digest in groups of 16 digits, under the file name if there are several files."""
-        digest = file.sha256.hex()
-        groups = " ".join(digest[offset : offset + 16] for offset in range(0, 64, 16))
+        """Format a digest, under the file name if there are several files."""
+        groups = api.format_digest(file)
         return groups if len(self.receipt.details.files) == 1 else f"{file.name}\n{groups}"
 
     def _digests(self) -> str:

@@ -212,7 +212,6 @@ class SubmitPanel(Card):
         if (details := self._details) is None or self._saving or self._pending_item is not None:
             return
         self.receipt.show_version(details.current_version)
-        self.receipt.setVisible(details.current_version is not None)
         is_open = details.deadline.accepts_submissions
         if not self._editor.isHidden():
             self._refresh_editor(details)

@@ -4,6 +4,7 @@ import asyncio
 from pathlib import Path
 
 import pytest
+from pypdf import PdfReader
 
 from lms_desktop.cli import verify
 from lms_desktop.client.errors import InvalidInputError
@@ -83,6 +84,8 @@ async def test_folder_is_submitted_and_one_file_replaced(classroom: Classroom, t
     assert receipt.details.files == newer.files
     saved = tmp_path / "receipt.pdf"
     saved.write_bytes(await receipts.render_receipt_pdf(student, receipt=receipt))
+    printed = PdfReader(saved).pages[0].extract_text().split()
+    assert set(newer.files[0].sha256.hex(" ", 8).split()) <= set(printed)
     for name, status in (("game/main.py", verify.EXIT_VALID), ("receipt.pdf", verify.EXIT_INVALID)):
         arguments = [
             str(saved),

@@ -171,6 +171,21 @@ def test_practice_quiz_gives_instant_feedback_and_fits_a_small_window(mia: Actor
     mia.wait_for_text("Correct: 2 / 2")
 
 
+def test_receipt_takes_no_room_until_the_quiz_is_submitted(mia: Actor) -> None:
+    _staff, quiz = begin(mia, QuizSettings())
+    mia.type(answer_field(mia), "Lisbon")
+    wait_until_saved(mia)
+    mia.window.shell.navigate(Route("assignment", quiz.assignment))
+    mia.wait_for_text("Attempts used")
+    assert not mia.page.submit_panel.receipt.isVisible()
+    mia.press("quiz.start")
+    mia.wait_for_text("Question 1 of 2")
+    submit(mia)
+    mia.press("attempt.done")
+    mia.wait_for_text("Your score will appear here")
+    assert mia.page.submit_panel.receipt.isVisible()
+
+
 def test_focus_starts_in_the_answer_and_tab_leads_to_next(mia: Actor) -> None:
     begin(mia)
     field = mia.find(answer_field(mia))
