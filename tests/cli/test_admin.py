@@ -15,6 +15,7 @@ from lms_desktop.node.backup import plan
 from lms_desktop.system.subprocesses import subprocess_command
 from tests.backup.fake_source import source_with_files
 from tests.support.async_tests import async_test
+from tests.support.polling import until
 
 NIGHTS = 15
 UNKNOWN_UID = 47400
@@ -126,8 +127,11 @@ def test_node_started_as_root_creates_files_as_the_folder_owner() -> None:
         os.chown(data, UNKNOWN_UID, UNKNOWN_UID)
         ports = ("--host", "127.0.0.1", "--port", "0", "--files-port", "0")
         node = [sys.executable, "-m", "lms_desktop", "node", "--embedded", "--data", str(data), *ports]
-        result = subprocess.run(node, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60)
-        assert result.returncode == 0, result.stderr
+        with subprocess.Popen(node, stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
+            # Closing standard input stops the node, even before it has finished starting.
+            until((data / "link.json").exists)
+            _output, errors = process.communicate(timeout=60)
+        assert process.returncode == 0, errors
         assert (data / "machine.key").exists()
         assert {path.stat().st_uid for path in data.rglob("*")} == {UNKNOWN_UID}
 

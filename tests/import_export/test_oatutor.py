@@ -340,4 +340,4 @@ def test_an_incomplete_download_is_not_imported_as_loose_files(tmp_path: Path) -
 def test_words_that_the_converter_loses_are_named(convert: Convert, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(texts, "escape_markdown", lambda text: text.replace("twice", ""))
     (note,) = convert(step("Add 2 twice.", "4")).notes
-    assert "missing: twice." in note
+    assert "missing: “twice”." in note
