@@ -375,8 +375,10 @@ async def test_old_provisioning_files_admit_computers_of_both_releases(
         old_guest = await lesson.add_computer("G", old_node, GUEST_FILE)
         new_guest = await lesson.add_computer("H", NEW_NODE, GUEST_FILE)
         new_member = await lesson.add_computer("M", NEW_NODE)
+        # Without an old member, the school would enable the new rules, which old computers cannot join.
+        absent_member = await lesson.add_computer("L", old_node)
         await lesson.do_exercise(lesson.new, new_member, lesson.new, new_guest)
-        for node in (old_guest, new_guest, new_member):
+        for node in (old_guest, new_guest, new_member, absent_member):
             await asyncio.to_thread(node.stop)
 
         for node in storage:
