@@ -175,7 +175,7 @@ async def test_a_roster_with_bad_rows_is_previewed_line_by_line(classroom: Class
     preview = await importer.preview_students(classroom.admin, path=path)
     assert [new.person.username for new in preview.new] == ["new1"]
     assert [error.line for error in preview.skipped] == [2, 4, 5]
-    path.write_text("who,where\nmia,here\n")
+    path.write_text("who,where\n12,34\n")  # No heading is known, and no column looks like names.
     with pytest.raises(InvalidInputError, match="missing"):
         await importer.preview_students(classroom.admin, path=path)
     path.write_text("")
