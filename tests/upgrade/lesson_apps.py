@@ -55,8 +55,8 @@ from tests.upgrade.next_release import Release
 GUEST_FILE = "guests.json"
 
 
-class Seat(NamedTuple):
-    """A person at a computer. `folder` is that of its `DemoNode`."""
+class UserLogin(NamedTuple):
+    """A user's credentials, and the folder of the `DemoNode` at which they sign in."""
 
     folder: Path
     username: str
@@ -79,21 +79,21 @@ class GradedWork(NamedTuple):
 
 
 class LessonApps:
-    """Opens an app at a seat when it is first used, and keeps it open."""
+    """Opens an app at a login when it is first used, and keeps it open."""
 
     def __init__(self) -> None:
-        self._sessions: dict[Seat, Session] = {}
-        self._links: dict[Seat, NodeClient] = {}
-        self._typing: dict[Seat, tuple[QuizAttempt, asyncio.Task[None]]] = {}
+        self._sessions: dict[UserLogin, Session] = {}
+        self._links: dict[UserLogin, NodeClient] = {}
+        self._typing: dict[UserLogin, tuple[QuizAttempt, asyncio.Task[None]]] = {}
 
-    async def _session(self, seat: Seat) -> Session:
-        if seat not in self._sessions:
-            link = self._links[seat] = NodeClient(seat.folder / "machine", UNATTENDED)
+    async def _session(self, login: UserLogin) -> Session:
+        if login not in self._sessions:
+            link = self._links[login] = NodeClient(login.folder / "machine", UNATTENDED)
             link.start()
-            self._sessions[seat] = await signin.sign_in(
-                link, username=seat.username, passphrase=seat.passphrase, user_data=seat.folder / "user"
+            self._sessions[login] = await signin.sign_in(
+                link, username=login.username, passphrase=login.passphrase, user_data=login.folder / "user"
             )
-        return self._sessions[seat]
+        return self._sessions[login]
 
     async def version(self) -> str:
         return __version__
@@ -121,100 +121,100 @@ class LessonApps:
             await back_up(room.admin, folder / "share")
             return CreatedSchool(school.people, room.course, room.assignment)
 
-    async def catch_up(self, seat: Seat) -> None:
-        await (await self._session(seat)).link.call(CatchUp())
+    async def catch_up(self, login: UserLogin) -> None:
+        await (await self._session(login)).link.call(CatchUp())
 
-    async def browse(self, seat: Seat, course_id: int) -> None:
+    async def browse(self, login: UserLogin, course_id: int) -> None:
         """Load the pages with which a lesson starts."""
-        session = await self._session(seat)
+        session = await self._session(login)
         is_student = session.person.role == Role.STUDENT
         await (load_student_overview if is_student else load_instructor_overview)(session)
         await load_inbox(session)
         await load_plan(session, course_id)
 
-    async def publish_assignment(self, seat: Seat, course_id: int, title: str) -> int:
-        session = await self._session(seat)
+    async def publish_assignment(self, login: UserLogin, course_id: int, title: str) -> int:
+        session = await self._session(login)
         content = Assignment(title, "", None, await session.now_ms() + DAY, session.zone, lab.POINTS)
         assignment = (await course.add_assignment(session, course=course_id, content=content)).record_id
-        await self.wait_until_accepted(seat)
+        await self.wait_until_accepted(login)
         return assignment
 
-    async def publish_material(self, seat: Seat, course_id: int, path: Path) -> None:
-        session = await self._session(seat)
+    async def publish_material(self, login: UserLogin, course_id: int, path: Path) -> None:
+        session = await self._session(login)
         await add_material(session, course=course_id, content=Material(path.stem), paths=[path])
 
-    async def announce(self, seat: Seat, course_id: int, title: str) -> int:
+    async def announce(self, login: UserLogin, course_id: int, title: str) -> int:
         content = Announcement(title, "Text")
         return (
-            await announcements.publish(await self._session(seat), course=course_id, content=content)
+            await announcements.publish(await self._session(login), course=course_id, content=content)
         ).record_id
 
-    async def set_rubric(self, seat: Seat, course_id: int, assignment: int) -> None:
+    async def set_rubric(self, login: UserLogin, course_id: int, assignment: int) -> None:
         await save_rubric(
-            await self._session(seat), course=course_id, assignment=assignment, rubric=SAMPLE_RUBRIC
+            await self._session(login), course=course_id, assignment=assignment, rubric=SAMPLE_RUBRIC
         )
 
     async def submit(
-        self, seat: Seat, assignment: int, text: str, until: ItemState = ItemState.DURABLE
+        self, login: UserLogin, assignment: int, text: str, until: ItemState = ItemState.DURABLE
     ) -> None:
-        session = await self._session(seat)
+        session = await self._session(login)
         await load_assignment_details(session, assignment=assignment)
-        path = seat.folder / "answer.txt"
+        path = login.folder / "answer.txt"
         path.write_text(text)
         await lab.submit_file(session, assignment, path, until=until)
 
-    async def grade(self, seat: Seat, assignment: int, student: str, points: int) -> None:
-        session = await self._session(seat)
+    async def grade(self, login: UserLogin, assignment: int, student: str, points: int) -> None:
+        session = await self._session(login)
         rows = (await load_grading_list(session, assignment=assignment)).rows
         (row,) = (row for row in rows if row.username == student)
         await save_grade_draft(session, assignment=assignment, row=row, points=points, feedback="Seen.")
 
-    async def release(self, seat: Seat, assignment: int) -> None:
-        session = await self._session(seat)
-        await self.wait_until_accepted(seat)
+    async def release(self, login: UserLogin, assignment: int) -> None:
+        session = await self._session(login)
+        await self.wait_until_accepted(login)
         await release_grades(session, preview=await preview_release(session, assignment=assignment))
-        await self.wait_until_accepted(seat)
+        await self.wait_until_accepted(login)
 
-    async def wait_until_accepted(self, seat: Seat) -> None:
-        """Wait until the school has everything that was saved at this seat."""
-        session = await self._session(seat)
+    async def wait_until_accepted(self, login: UserLogin) -> None:
+        """Wait until the school has everything that was saved at this login."""
+        session = await self._session(login)
 
         async def is_accepted() -> bool:
             return all(item.index is not None for item in await session.pending())
 
-        await eventually(is_accepted, f"the changes of {seat.username} on {seat.folder.name}")
+        await eventually(is_accepted, f"the changes of {login.username} on {login.folder.name}")
 
-    async def read_work(self, seat: Seat, assignment: int, student: str) -> GradedWork:
-        session = await self._session(seat)
+    async def read_work(self, login: UserLogin, assignment: int, student: str) -> GradedWork:
+        session = await self._session(login)
         rows = (await load_grading_list(session, assignment=assignment)).rows
         (row,) = (row for row in rows if row.username == student)
         (version,) = row.versions
         text = await lab.read_single_file(await open_submission(session, version=version))
         return GradedWork(text.decode(), row.latest_grade.points if row.latest_grade else None)
 
-    async def read_released_points(self, seat: Seat, course_id: int) -> list[int]:
+    async def read_released_points(self, login: UserLogin, course_id: int) -> list[int]:
         """Return the points that a student sees, in ascending order."""
-        (line,) = (await load_gradebook(await self._session(seat), course=course_id)).lines
+        (line,) = (await load_gradebook(await self._session(login), course=course_id)).lines
         return sorted(cell.released.points for cell in line.cells if cell.released.points is not None)
 
-    async def read_totals(self, seat: Seat, course_id: int) -> list[int | None]:
-        book = await load_gradebook(await self._session(seat), course=course_id)
+    async def read_totals(self, login: UserLogin, course_id: int) -> list[int | None]:
+        book = await load_gradebook(await self._session(login), course=course_id)
         return [line.percent for line in book.lines]
 
-    async def start_sitting(self, seat: Seat, course_id: int, *students: Seat) -> int:
+    async def start_sitting(self, login: UserLogin, course_id: int, *students: UserLogin) -> int:
         sessions = [await self._session(student) for student in students]
-        return (await open_exam(await self._session(seat), course_id, sessions)).assignment
+        return (await open_exam(await self._session(login), course_id, sessions)).assignment
 
-    async def start_typing(self, seat: Seat, exam: int, *, resume: bool = False) -> str:
+    async def start_typing(self, login: UserLogin, exam: int, *, resume: bool = False) -> str:
         """Keep adding words to an exam's essay, as its page would. Return the essay that it opened with."""
-        attempt = await (resume_attempt if resume else start_attempt)(await self._session(seat), exam)
+        attempt = await (resume_attempt if resume else start_attempt)(await self._session(login), exam)
         typing = attempt.run(lambda: write_essay(attempt, essay(attempt) + "word "))
-        self._typing[seat] = attempt, asyncio.create_task(typing)
+        self._typing[login] = attempt, asyncio.create_task(typing)
         return essay(attempt)
 
-    async def stop_typing(self, seat: Seat, *, submit: bool) -> str:
+    async def stop_typing(self, login: UserLogin, *, submit: bool) -> str:
         """Save the essay, and return it."""
-        attempt, typing = self._typing.pop(seat)
+        attempt, typing = self._typing.pop(login)
         assert not typing.done(), typing
         typing.cancel()
         await asyncio.wait([typing])
@@ -222,12 +222,12 @@ class LessonApps:
         await attempt.tick()
         assert (attempt.state, attempt.error) == (AttemptState.ACTIVE, None)
         if submit:
-            await wait_for_submission(await self._session(seat), item=await attempt.submit())
+            await wait_for_submission(await self._session(login), item=await attempt.submit())
         return essay(attempt)
 
-    async def ask_tutor(self, seat: Seat, course_id: int, host: str, question: str) -> list[str]:
+    async def ask_tutor(self, login: UserLogin, course_id: int, host: str, question: str) -> list[str]:
         """Ask the GPU host once it has indexed the course, and return the quotes of its answer."""
-        session = await self._session(seat)
+        session = await self._session(login)
 
         async def is_ready() -> bool:
             state = await tutor.get_tutor_state(session, course=course_id)
@@ -240,12 +240,12 @@ class LessonApps:
         *_, result = [update async for update in request]
         assert isinstance(result, tutor.TutorAnswered), result
         assert result.exchange.answered_by == host
-        await self.wait_until_accepted(seat)
+        await self.wait_until_accepted(login)
         return [source.quote for source in result.exchange.sources]
 
-    async def read_tutor_hosts(self, seat: Seat, course_id: int) -> list[str]:
+    async def read_tutor_hosts(self, login: UserLogin, course_id: int) -> list[str]:
         """Return who signed each answer in the course, newest first, or why it cannot be verified."""
-        exchanges = await conversations.list_course_exchanges(await self._session(seat), course=course_id)
+        exchanges = await conversations.list_course_exchanges(await self._session(login), course=course_id)
         return [exchange.error or exchange.answered_by for exchange in exchanges]
 
 

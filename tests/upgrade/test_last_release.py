@@ -44,7 +44,7 @@ from tests.upgrade.lesson_apps import (
     CreatedSchool,
     GradedWork,
     LessonApps,
-    Seat,
+    UserLogin,
     open_released_apps,
 )
 from tests.upgrade.next_release import ROOT, Release
@@ -112,8 +112,8 @@ class Lesson:
     new: LessonApps
     work: dict[int, GradedWork] = field(default_factory=dict)
 
-    def seat(self, username: str, node: DemoNode) -> Seat:
-        return Seat(node.folder, username, self.room.passphrase(username))
+    def login(self, username: str, node: DemoNode) -> UserLogin:
+        return UserLogin(node.folder, username, self.room.passphrase(username))
 
     async def add_computer(
         self, name: str, command: tuple[str, ...], file: str = PROVISIONING_FILE
@@ -133,8 +133,8 @@ class Lesson:
     ) -> None:
         """Omar sets an exercise, Zofia submits it, and she sees the grade that he releases."""
         course = self.room.course
-        omar = self.seat("omar", staff_node)
-        zofia = self.seat("zofia", student_node)
+        omar = self.login("omar", staff_node)
+        zofia = self.login("zofia", student_node)
         points = 100 * (len(self.work) + 1)
         work = GradedWork(f"Answer {len(self.work)}", points)
 
@@ -153,7 +153,7 @@ class Lesson:
         ]
 
     async def assert_nothing_is_lost(self, apps: LessonApps, node: DemoNode) -> None:
-        omar = self.seat("omar", node)
+        omar = self.login("omar", node)
         await apps.catch_up(omar)
         assert {
             assignment: await apps.read_work(omar, assignment, "zofia") for assignment in self.work
@@ -237,14 +237,14 @@ async def check_tools(lesson: Lesson, updated: DemoNode, waiting: DemoNode) -> N
 
 async def check_old_app_grades_but_cannot_release(lesson: Lesson, node: DemoNode) -> None:
     """Under newer rules it might overlook something, so it keeps the draft for the reopened app."""
-    omar = lesson.seat("omar", node)
+    omar = lesson.login("omar", node)
     assignment, work = lesson.work.popitem()
     await lesson.old.catch_up(omar)
     await lesson.old.grade(omar, assignment, "zofia", 1900)
     with pytest.raises(AssertionError, match="Update LMS Desktop"):
         await lesson.old.release(omar, assignment)
     await lesson.new.release(omar, assignment)
-    assert 1900 in await lesson.new.read_released_points(lesson.seat("zofia", node), lesson.room.course)
+    assert 1900 in await lesson.new.read_released_points(lesson.login("zofia", node), lesson.room.course)
     lesson.work[assignment] = work._replace(points=1900)
 
 
@@ -264,8 +264,8 @@ async def test_school_is_updated_one_computer_at_a_time_during_a_lesson(
         nodes = room.school.nodes
         last = await find_leader(nodes)
         first, second = (node for node in nodes if node is not last)
-        mia, yusuf = lesson.seat("mia", last), lesson.seat("yusuf", first)
-        exam = await old.start_sitting(lesson.seat("omar", second), room.course, mia, yusuf)
+        mia, yusuf = lesson.login("mia", last), lesson.login("yusuf", first)
+        exam = await old.start_sitting(lesson.login("omar", second), room.course, mia, yusuf)
         for student in (mia, yusuf):
             await old.start_typing(student, exam)
         await lesson.do_exercise(old, second, old, first)
@@ -310,7 +310,7 @@ async def test_new_app_works_with_an_old_node(old_school: OldSchool, tmp_path: P
         room, omar = lesson.room, lesson.room.instructor
         first, _, last = room.school.nodes
         await lesson.do_exercise(lesson.new, first, lesson.new, last)
-        await lesson.new.set_rubric(lesson.seat("omar", first), room.course, room.assignment)
+        await lesson.new.set_rubric(lesson.login("omar", first), room.course, room.assignment)
         assert (await load_grading_list(omar, assignment=room.assignment)).rubric == SAMPLE_RUBRIC
         await close_assignment(omar, assignment=room.assignment)
         assert (await get_assignment(omar, room.assignment)).closed
@@ -330,7 +330,7 @@ async def test_changes_that_wait_on_an_old_laptop_arrive_after_the_update(
         room, old = lesson.room, lesson.old
         storage = room.school.nodes
         laptop = await lesson.add_computer("L", lesson.release.node_command)
-        omar, zofia = lesson.seat("omar", laptop), lesson.seat("zofia", laptop)
+        omar, zofia = lesson.login("omar", laptop), lesson.login("zofia", laptop)
         graded = await old.publish_assignment(omar, room.course, "Graded at home")
         await old.submit(zofia, graded, "Written in class")
         await old.catch_up(omar)
@@ -356,8 +356,8 @@ async def test_changes_that_wait_on_an_old_laptop_arrive_after_the_update(
             await wait_until_outdated(laptop)
         await update(laptop)
         await lesson.wait_for_new_rules()
-        for seat in (omar, zofia):
-            await lesson.new.wait_until_accepted(seat)
+        for login in (omar, zofia):
+            await lesson.new.wait_until_accepted(login)
         await lesson.assert_nothing_is_lost(lesson.new, storage[0])
         assert await room.instructor.query(list_revisions, announcement)
         assert (await load_grading_list(room.instructor, assignment=room.assignment)).rubric == SAMPLE_RUBRIC
@@ -400,7 +400,7 @@ async def test_old_backup_restores_the_school_on_this_build(old_school: OldSchoo
     with closing(create_demo_nodes(tmp_path, ("N",))[0]) as node:
         await node.restart()
         await restore_latest(node, share, key, passphrases["ines"])
-        omar = Seat(node.folder, "omar", passphrases["omar"])
+        omar = UserLogin(node.folder, "omar", passphrases["omar"])
         try:
             assert await new.read_totals(omar, old_school.created.course) == [TOTAL, None, None]
             await new.publish_assignment(omar, old_school.created.course, "After the restore")
@@ -418,17 +418,17 @@ async def test_gpu_host_answers_computers_of_the_other_release(old_school: OldSc
         updated, host, waiting = room.school.nodes
         await machines.set_gpu_host(room.admin, machine=(await host.link.hello()).machine or 0, enabled=True)
         await old.publish_material(
-            lesson.seat("omar", waiting), room.course, resource("courses", "searching.pdf")
+            lesson.login("omar", waiting), room.course, resource("courses", "searching.pdf")
         )
 
         await update(updated)
-        assert await new.ask_tutor(lesson.seat("mia", updated), room.course, host.name, question)
+        assert await new.ask_tutor(lesson.login("mia", updated), room.course, host.name, question)
         await update(host)
-        assert await old.ask_tutor(lesson.seat("yusuf", waiting), room.course, host.name, question)
+        assert await old.ask_tutor(lesson.login("yusuf", waiting), room.course, host.name, question)
         for apps, node in ((old, waiting), (new, updated)):
-            await apps.catch_up(lesson.seat("omar", node))
-            assert await apps.read_tutor_hosts(lesson.seat("omar", node), room.course) == [host.name] * 2
+            await apps.catch_up(lesson.login("omar", node))
+            assert await apps.read_tutor_hosts(lesson.login("omar", node), room.course) == [host.name] * 2
 
         await update(waiting)
         await lesson.wait_for_new_rules()
-        assert await old.ask_tutor(lesson.seat("yusuf", waiting), room.course, host.name, question)
+        assert await old.ask_tutor(lesson.login("yusuf", waiting), room.course, host.name, question)

@@ -67,7 +67,7 @@ class QuizDraft(RecordContent):
         students: Whom it will be assigned to, if `selected_only`.
         was_readable: It has been unpublished, and students could read its questions before.
         scheduled_at: When the quiz was to be published (Unix ms), if this version was saved in order to
-            schedule it. It reveals an edit by somebody who did not know of the schedule.
+            schedule it. It reveals an edit by someone who did not know of the schedule.
     """
 
     TYPE = "quiz-draft"
