@@ -178,7 +178,8 @@ async def _set(session: Session, options: argparse.Namespace) -> CommandReport:
             )
 
     is_changed = changes_name or changes_storage or changes_gpu_host
-    line = _("Changed {name}.").format(name=member.name) if is_changed else _("Nothing needed to be changed.")
+    message = _("{name} would be changed.") if options.dry_run else _("Changed {name}.")
+    line = message.format(name=member.name) if is_changed else _("Nothing needed to be changed.")
     return CommandReport({"changed": is_changed, "id": machine_id}, [line])
 
 
@@ -197,11 +198,12 @@ async def _remove(session: Session, options: argparse.Namespace) -> CommandRepor
     for computer in options.computers:
         _require_safe_removal(overview, computer, is_forced=options.force)
 
+    message = _("{name} would be removed.") if options.dry_run else _("Removed {name}.")
     lines = []
     for target in targets:
         if not options.dry_run:
             await commit(session, await machines.remove_machine(session, machine=target.machine))
-        lines.append(_("Removed {name}.").format(name=f"{target.name} ({ID_PREFIX}{target.machine})"))
+        lines.append(message.format(name=f"{target.name} ({ID_PREFIX}{target.machine})"))
         if warning := overview.gateway_warning(target):
             lines.append(warning)
     removed = [{"id": row.machine, "name": row.name} for row in targets]

@@ -155,6 +155,18 @@ def test_the_first_computer_is_confirmed_for_storage_once(shell: Shell) -> None:
     assert not shell.run_without_writes("computers set A --storage on")["changed"]
 
 
+def test_a_dry_run_does_not_say_that_it_changed_a_computer(
+    shell: Shell, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with new_computer(shell, "new", "PC") as node:
+        join(shell, node)
+        dry_run = ["--dry-run", "--credentials", "admin"]
+        assert main(["computers", "set", "PC", "--gpu-host", "on", *dry_run]) == 0
+        assert capsys.readouterr().out.startswith("PC would be changed.")
+        assert main(["computers", "remove", "PC", "--force", *dry_run]) == 0
+        assert capsys.readouterr().out.splitlines()[0].endswith(" would be removed.")
+
+
 def test_old_entries_go_in_one_step(shell: Shell) -> None:
     room = shell.room
     room.school.nodes[0].command = (*room.school.nodes[0].command, "--laptop", "on")  # not storage computers
