@@ -19,6 +19,7 @@ from lms_desktop.client.machines.machines import DAY_MS, MachinesOverview
 from lms_desktop.client.session import Session
 from lms_desktop.config import MAX_PROVISIONING_BYTES, ConfigError, Provisioning
 from lms_desktop.i18n import _
+from lms_desktop.node.transport.peer_transport import ONLINE_TIMEOUT_MS
 from lms_desktop.protocol.local import MachineInfo
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.outcomes import Outcome
@@ -188,12 +189,12 @@ async def _remove(session: Session, options: argparse.Namespace) -> CommandRepor
     if not (options.computers or options.replaced):
         raise InvalidInputError(_("Name the computers to remove, or use --replaced."))
     overview = await machines.load_overview(session, include_tutors=False)
-    chosen = {row.machine for row in overview.old_entries} if options.replaced else set()
-    for computer in options.computers:
-        if _find_member(overview, computer) is not None:
-            # With its old entries, one of which would otherwise answer to the name next time.
-            chosen.update(row.machine for row in _list_entries(overview, computer))
-    targets = [row for row in overview.members if row.machine in chosen]
+    targets = _choose_targets(overview, options)
+    if any(row.last_seen_ms is None for row in targets):
+        # A node that has just started has heard from no one, so a running computer would pass for dead.
+        await asyncio.sleep(ONLINE_TIMEOUT_MS / 1000)
+        overview = await machines.load_overview(session, include_tutors=False)
+        targets = _choose_targets(overview, options)
     machines.require_removable(overview, targets)
     for computer in options.computers:
         _require_safe_removal(overview, computer, is_forced=options.force)
@@ -209,6 +210,15 @@ async def _remove(session: Session, options: argparse.Namespace) -> CommandRepor
     removed = [{"id": row.machine, "name": row.name} for row in targets]
     result = {"changed": bool(removed), "removed": removed}
     return CommandReport(result, lines or [_("Nothing needed to be changed.")])
+
+
+def _choose_targets(overview: MachinesOverview, options: argparse.Namespace) -> list[MachineInfo]:
+    chosen = {row.machine for row in overview.old_entries} if options.replaced else set()
+    for computer in options.computers:
+        if _find_member(overview, computer) is not None:
+            # With its old entries, one of which would otherwise answer to the name next time.
+            chosen.update(row.machine for row in _list_entries(overview, computer))
+    return [row for row in overview.members if row.machine in chosen]
 
 
 def _require_safe_removal(overview: MachinesOverview, computer: str, *, is_forced: bool) -> None:

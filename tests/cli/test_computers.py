@@ -16,13 +16,14 @@ from lms_desktop.cli.computers import _require_safe_removal
 from lms_desktop.cli.main import main
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError
 from lms_desktop.client.machines import machines, setup
+from lms_desktop.client.session import Session
 from lms_desktop.config import Provisioning
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.node.recovery.archive import permit_rejoin
 from lms_desktop.protocol.local import MachineInfo, NodeStatus
 from lms_desktop.school.machines.machines import MachineIdentityRow
 from lms_desktop.trust.keyring import generate_join_token
-from tests.support.polling import until
+from tests.support.polling import eventually, until
 from tests.support.shell import Shell
 
 
@@ -165,6 +166,32 @@ def test_a_dry_run_does_not_say_that_it_changed_a_computer(
         assert capsys.readouterr().out.startswith("PC would be changed.")
         assert main(["computers", "remove", "PC", "--force", *dry_run]) == 0
         assert capsys.readouterr().out.splitlines()[0].endswith(" would be removed.")
+
+
+def test_a_computer_that_has_not_reported_since_a_restart_is_not_taken_for_dead(
+    shell: Shell, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first = shell.room.school.nodes[0]
+    first.command = (*first.command, "--laptop", "on")  # so that the next one is not a storage computer
+    load_overview = machines.load_overview
+    with new_computer(shell, "new", "PC") as node:
+        join(shell, node)
+        node.kill()
+        first.kill()
+        asyncio.run(first.restart())
+
+        async def load_before_its_first_report(session: Session, **options: Any) -> machines.MachinesOverview:
+            overview = await load_overview(session, **options)
+            node.start()
+
+            async def is_online() -> bool:
+                return all(row.online for row in (await load_overview(session, **options)).members)
+
+            await eventually(is_online)
+            return overview
+
+        monkeypatch.setattr(machines, "load_overview", load_before_its_first_report)
+        assert shell.run("computers remove PC", status=3)["error"]["message"].startswith("PC is online")
 
 
 def test_old_entries_go_in_one_step(shell: Shell) -> None:

@@ -24,15 +24,18 @@ import tempfile
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any, Generic, TypeVar
 
 from filelock import FileLock
 
-from lms_desktop.demo.nodes import reserve_ports
+from lms_desktop.demo.nodes import DemoNode, reserve_ports
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
+from lms_desktop.protocol.local import ListMachines
 from lms_desktop.school.machines.machines import list_machines
 from tests.support import fast_kdf
+from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 
 T = TypeVar("T")
@@ -128,6 +131,14 @@ def _closing(school: DemoSchool, ports: list[list[int]]) -> Iterator[None]:
 async def _start(school: DemoSchool) -> None:
     await asyncio.gather(*(node.restart() for node in school.nodes))
     await _settle(school)
+    # Followers hear of each other only by gossip, up to a second after they agree on a leader.
+    for node in school.nodes:
+        await eventually(partial(_sees_online, node, len(school.nodes)), "the nodes to see each other")
+
+
+async def _sees_online(node: DemoNode, count: int) -> bool:
+    machines = (await node.link.call(ListMachines())).machines
+    return sum(row.online for row in machines) >= count
 
 
 async def _settle(school: DemoSchool) -> None:
