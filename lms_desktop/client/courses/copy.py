@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import date, timedelta
+from functools import partial
 from statistics import median
 
 from msgspec.structs import replace
@@ -22,7 +23,13 @@ from lms_desktop.client.courses.calendar_shift import CalendarShift
 from lms_desktop.client.courses.copier import Copier, ItemCopy, UnfinishedCopy
 from lms_desktop.client.courses.course import get_course, list_courses, prepare_course
 from lms_desktop.client.courses.dates import shift_by_days, shift_dates
-from lms_desktop.client.courses.drafts import Content, Draft, get_solved_assignment, list_drafts
+from lms_desktop.client.courses.drafts import (
+    Content,
+    Draft,
+    get_solved_assignment,
+    list_drafts,
+    read_with_drafts,
+)
 from lms_desktop.client.courses.placement import Placement, move
 from lms_desktop.client.courses.scheme import (
     load_default_scheme,
@@ -169,13 +176,15 @@ async def preview_copy(
         InvalidInputError: The course has not been replicated to this machine.
     """
     original = await get_course(session, course)
-    materials = await session.query(list_materials, course, session.person.number)
-    assignments = await session.query(list_assignments, course)
+    read_published = partial(_load_published, session, course)
+    drafts: Sequence[Draft[Content]] = ()
+    if published_only:
+        published = await read_published()
+    else:
+        published, drafts = await read_with_drafts(session, course, read_published)
+    entries, sections, materials, assignments = published
     comment_rows = await session.query(list_records, BankComment.TYPE, session.person.number, course)
-    entries = await session.query(list_plan_entries, course)
-    sections = await session.query(list_sections, course)
     records = await load_course_records(session, course, assignments, published_only=published_only)
-    drafts = () if published_only else await list_drafts(session, course=course)
     tutor_settings = await session.query(list_stored_tutor_settings, course)
     now = await session.now_ms()
 
@@ -203,6 +212,17 @@ async def preview_copy(
         unreadable_comments=len({row.item for row in comment_rows} - {record.row.item for record in records}),
         records=dates.copy_records(records, copied_assignments),
         order=_copied_order(entries, records),
+    )
+
+
+async def _load_published(
+    session: Session, course: int
+) -> tuple[list[PlanEntryRow], list[SectionRow], list[MaterialRow], list[AssignmentRow]]:
+    return (
+        await session.query(list_plan_entries, course),
+        await session.query(list_sections, course),
+        await session.query(list_materials, course, session.person.number),
+        await session.query(list_assignments, course),
     )
 
 

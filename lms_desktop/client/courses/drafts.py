@@ -5,7 +5,7 @@ back into a draft.
 """
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -60,6 +60,7 @@ from lms_desktop.wire import decode
 
 Content = Assignment | Material | Announcement | Section
 C = TypeVar("C", bound=Content, covariant=True)
+T = TypeVar("T")
 PUBLISH_GRACE_MS = 60_000
 """How long storage nodes have to publish a scheduled draft before a staff client does it instead."""
 _KEY_BYTES = 32
@@ -106,7 +107,27 @@ def get_solved_assignment(content: Content) -> int | None:
 
 async def list_drafts(session: Session, *, course: int) -> tuple[Draft[Content], ...]:
     """Return the course's drafts that the user can decrypt, in the order they were saved."""
-    rows = await session.query(school_drafts.list_drafts, course)
+    return await _decrypt_drafts(session, await session.query(school_drafts.list_drafts, course))
+
+
+async def read_with_drafts(
+    session: Session, course: int, read_published: Callable[[], Awaitable[T]]
+) -> tuple[T, tuple[Draft[Content], ...]]:
+    """Return the result of `read_published` and of `list_drafts`, with each item in exactly one of them.
+
+    Separate queries share no snapshot, and a storage node can publish a scheduled draft between two of them.
+    So `read_published` is repeated until the drafts stay the same while it runs. It should be brief.
+    """
+    before = await session.query(school_drafts.list_drafts, course)
+    while True:
+        published = await read_published()
+        after = await session.query(school_drafts.list_drafts, course)
+        if [row.draft for row in before] == [row.draft for row in after]:
+            return published, await _decrypt_drafts(session, after)
+        before = after
+
+
+async def _decrypt_drafts(session: Session, rows: Sequence[DraftRow]) -> tuple[Draft[Content], ...]:
     payloads = await session.decryptor.decrypt_all_as_staff(rows, DraftContent)
     drafts = []
     for row, payload in zip(rows, payloads, strict=True):

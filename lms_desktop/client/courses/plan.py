@@ -6,7 +6,7 @@ Instructors also get the drafts, and a student gets their own progress.
 import asyncio
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, NamedTuple
 
 from lms_desktop.client.courses import drafts
@@ -325,10 +325,9 @@ def _build_published(
 
 
 async def _load_with_drafts(session: Session, course: CourseRow) -> Plan:
-    rows = await session.query(list_plan_items, course.course, session.person.number)
-    readable: dict[int, Draft[Any]] = {
-        draft.number: draft for draft in await drafts.list_drafts(session, course=course.course)
-    }
+    read_rows = partial(session.query, list_plan_items, course.course, session.person.number)
+    rows, decrypted = await drafts.read_with_drafts(session, course.course, read_rows)
+    readable: dict[int, Draft[Any]] = {draft.number: draft for draft in decrypted}
     quizzes = await _load_unpublished_quizzes(session, course.course, rows)
     erased = await _find_erased_drafts(session, course.course, rows, readable)
     placed = {row.plan_id for row in rows}

@@ -102,7 +102,9 @@ async def find_coursework(session: Session, course: int, item: int) -> Coursewor
             if draft.is_quiz:
                 return await _find_quiz_draft(session, course, entry.plan_id, stored)
             return Coursework(course, entry.plan_id, draft.content, False, draft=stored)
-    if entry not in await session.query(list_plan_entries, course):  # saved or published meanwhile
+    # The draft may have been saved or published meanwhile. Only publication by schedule keeps its ID.
+    has_new_id = entry not in await session.query(list_plan_entries, course)
+    if has_new_id or await session.query(assignments.get_assignment, entry.record):
         return await find_coursework(session, course, entry.plan_id)
     raise CannotDecryptError(_("Draft not available"), hint=_("Try again when syncing has finished."))
 

@@ -416,11 +416,13 @@ async def _find_copy(session: Session, source: _Stored, course: int) -> _Stored 
 
 
 async def _announcements(session: Session, course: int) -> list[_Stored]:
-    return [
-        _Stored(row.content, row.announcement, timestamp=row.timestamp)
-        for row in await list_announcements(session, course)
-    ] + [
+    rows, decrypted = await drafts.read_with_drafts(
+        session, course, lambda: list_announcements(session, course)
+    )
+    published = [_Stored(row.content, row.announcement, timestamp=row.timestamp) for row in rows]
+    unpublished = [
         _Stored(draft.content, draft.number, draft, timestamp=draft.row.timestamp)
-        for draft in await drafts.list_drafts(session, course=course)
+        for draft in decrypted
         if isinstance(draft.content, Announcement)
     ]
+    return published + unpublished

@@ -33,13 +33,17 @@ def rubric_at_scale(stored: AssignmentRubric, scale: PointScale) -> Rubric | Non
 
 async def find_assignment(session: Session, course: int, number: int) -> Assignment | None:
     """Return the content of an assignment or draft, given its current or stable ID."""
-    for row in await session.query(list_assignments, course):
-        if number in (row.assignment, row.stable_id):
-            return row.content
+    if content := await _find_published(session, course, number):
+        return content
     for draft in await list_drafts(session, course=course):
         if number in (draft.number, draft.row.stable_id) and isinstance(draft.content, Assignment):
             return draft.content
-    return None
+    return await _find_published(session, course, number)  # It may have been published meanwhile.
+
+
+async def _find_published(session: Session, course: int, number: int) -> Assignment | None:
+    rows = await session.query(list_assignments, course)
+    return next((row.content for row in rows if number in (row.assignment, row.stable_id)), None)
 
 
 async def load_concurrent_scores(

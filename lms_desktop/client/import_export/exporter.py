@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.concurrency import finish_in_thread
 from lms_desktop.client.courses.copy import load_course_records
-from lms_desktop.client.courses.drafts import Content, Draft, get_solved_assignment, list_drafts
+from lms_desktop.client.courses.drafts import Content, Draft, get_solved_assignment, read_with_drafts
 from lms_desktop.client.courses.images import read_image
 from lms_desktop.client.courses.plan import Plan, PlanItem, load_plan
 from lms_desktop.client.courses.scheme import load_default_scheme, load_scheme
@@ -189,11 +189,13 @@ class _Exporter:
     async def _announcements(self) -> list[CourseItem]:
         session = self._session
         course = self._course
-        rows = await session.query(list_announcements, session.person.number, course)
+        rows, drafts = await read_with_drafts(
+            session, course, lambda: session.query(list_announcements, session.person.number, course)
+        )
         contents: dict[int, Content] = {
             row.announcement: row.content for row in reversed(rows) if not row.withdrawn
         }
-        contents |= {draft.number: draft.content for draft in await list_drafts(session, course=course)}
+        contents |= {draft.number: draft.content for draft in drafts}
         reason = _("Draft: old announcements are not posted again.")
         return [
             CourseItem(
