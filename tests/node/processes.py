@@ -180,14 +180,19 @@ class NodeProcess:
         except FileNotFoundError:
             return b""
 
+    def _read_link_while_running(self) -> bytes:
+        """Like `_read_link`, but fail if the node has exited. A restart deletes the file briefly."""
+        link = self._read_link()
+        assert link or self.running, f"{self.name} is not running"
+        return link
+
     def _has_link_changed(self) -> bool:
         return self._read_link() not in (b"", self._link)
 
     def _connect(self) -> zmq.Socket[bytes]:
         if self._socket is not None:
             self._socket.close(linger=0)
-        until(lambda: self._read_link() or not self.running)
-        self._link = self._read_link()
+        self._link = until(self._read_link_while_running, f"{self.name}'s link.json")
         link = json.loads(self._link)
         keys = CurveKeys.generate()
         socket = self._context.socket(zmq.DEALER)
