@@ -19,12 +19,13 @@ from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 NO_TIME_LIMIT = Timeouts(catch_up_flush_delay_s=3600)
+NO_FLUSH_TIMER = Timeouts(catch_up_flush_delay_s=3600, flush_delay_s=3600)
 
 
 @contextlib.asynccontextmanager
-async def far_behind(folder: Path, count: int, size: int) -> AsyncIterator[HostNode]:
+async def far_behind(folder: Path, count: int, size: int, timeouts: Timeouts) -> AsyncIterator[HostNode]:
     """Start a node with committed entries to apply. Its peer is off, so nothing else causes a commit."""
-    async with host_cluster(folder, 2, timeouts=NO_TIME_LIMIT) as (node, peer):
+    async with host_cluster(folder, 2, timeouts=timeouts) as (node, peer):
         peer.host.close()
         node.close()
         with contextlib.closing(LogStorage.open(node.folder)) as storage:
@@ -53,7 +54,7 @@ async def test_transactions_are_long_but_bounded_and_the_last_is_prompt(
     tmp_path: Path, size: int, limit: int
 ) -> None:
     count = limit + 4 * MAX_BATCH_SIZE
-    async with far_behind(tmp_path, count, size) as node:
+    async with far_behind(tmp_path, count, size, NO_TIME_LIMIT) as node:
         commits: set[int] = set()
         node.host.on_applied(lambda _entries, _outcomes: commits.add(committed_index(node.folder)))
         await eventually(lambda: committed_index(node.folder) == count)
@@ -64,8 +65,11 @@ async def test_transactions_are_long_but_bounded_and_the_last_is_prompt(
 @async_test
 async def test_power_cut_during_a_long_commit_loses_only_the_progress(tmp_path: Path) -> None:
     count = 5_000
-    async with far_behind(tmp_path / "running", count, 100) as node:
-        await eventually(lambda: committed_index(node.folder) == count)
+    async with far_behind(tmp_path / "running", count, 100, NO_FLUSH_TIMER) as node:
+        # A timer could split the entries into two commits, and only the last commit can be torn.
+        await eventually(lambda: node.state_machine.applied == count)
+        await node.host.flush()
+        assert committed_index(node.folder) == count
         rows = node.rows()
         disk = shutil.copytree(node.folder, tmp_path / "disk", ignore=shutil.ignore_patterns("*-shm"))
         wal = disk / f"{LEDGER_FILE}-wal"
