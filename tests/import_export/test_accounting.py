@@ -5,11 +5,11 @@ The files are shaped like those of json2qti 1.3.0, mkdocs-quiz 1.7.1, edq-quizco
 
 import re
 from collections.abc import Callable
-from html import escape
+from html import escape, unescape
 from pathlib import Path
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from lms_desktop.assessment.items import QuizItem
@@ -287,16 +287,22 @@ def sentences(start: str, signs: list[str]) -> st.SearchStrategy[str]:
     return st.lists(tokens, max_size=8).map(lambda chosen: f"{start} {''.join(chosen)} so")
 
 
+def without_markup(html: str) -> str:
+    """Remove the tags that `SIGNS` can form, and decode character references. These need no semicolon."""
+    return unescape(re.sub(r"<[bp] >|</[a-z]+ >", " ", html))
+
+
 @pytest.mark.parametrize("write", FORMATS)
 @settings(max_examples=60)
 @given(texts=st.tuples(sentences("Is", SIGNS), sentences("Yes", SIGNS), sentences("No", SIGNS)))
+@example(texts=("Is &#100 so", "Yes so", "No &#7 so"))
 def test_a_ready_question_has_every_word_and_number(write: Writer, texts: tuple[str, str, str]) -> None:
     result = first_question(write(*texts))
 
     if result.status is ImportStatus.READY:
         for source, text in zip(texts, shown(result.item), strict=True):
-            without_tags = re.sub(r"<[bp] >|</[a-z]+ >", " ", source) if write in HTML_FORMATS else source
-            assert re.findall(WORD_OR_NUMBER, text) == re.findall(WORD_OR_NUMBER, without_tags)
+            expected = without_markup(source) if write in HTML_FORMATS else source
+            assert re.findall(WORD_OR_NUMBER, text) == re.findall(WORD_OR_NUMBER, expected)
 
 
 @pytest.mark.parametrize("write", FORMATS)
