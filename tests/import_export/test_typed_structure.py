@@ -203,3 +203,133 @@ async def test_a_pdf_is_refused_with_advice_that_also_fits_a_scan(tmp_path: Path
     with pytest.raises(InvalidInputError, match="PDF") as refusal:
         await open_typed_test(path)
     assert "A scan has no text" in refusal.value.hint
+
+
+PLAIN = "Which?\nRed\n**Tan**\nBlue\n"
+COLOUR_NAMES = ("Red", "Tan", "Blue")
+
+
+def table(*rows: tuple[str, ...]) -> str:
+    html = "".join("<tr>" + "".join(f"<td>{cell}</td>" for cell in cells) + "</tr>" for cells in rows)
+    return f"<table>{html}</table>\n"
+
+
+UNLABELLED = {
+    "a paragraph": "Read this.\nPick a colour.\n\nRed\n**Tan**\nBlue\n",
+    "below what is asked": "Read this.\nWhich is it?\nRed\n**Tan**\nBlue\n",
+    "below code": "Pick the output.\n```\nprint(colour)\n```\nRed\n**Tan**\nBlue\n",
+    "below a picture": "Name this.\n![](0123456789abcdef.png)\nRed\n**Tan**\nBlue\n",
+    "double spacing": "Pick one.\n\nRed\n\n**Tan**\n\nBlue\n",
+    "boxes on the right": "Pick one.\n" + table(("Red", ""), ("<b>Tan</b>", ""), ("Blue", "")),
+    "boxes on the left": "Pick one.\n" + table(("", "Red"), ("", "<b>Tan</b>"), ("", "Blue")),
+}
+
+
+@pytest.mark.parametrize("layout", UNLABELLED)
+def test_options_without_labels_are_the_last_block_of_each_question(layout: str) -> None:
+    parts = questions(numbered(UNLABELLED[layout], 1, 2))
+    assert [(part.options, part.settings.key) for part in parts] == [(COLOUR_NAMES, frozenset({1}))] * 2
+    assert not any("Red" in part.text for part in parts)
+
+
+@pytest.mark.parametrize("question", [PLAIN, UNLABELLED["boxes on the right"]], ids=["lines", "table"])
+def test_a_test_needs_neither_numbers_nor_letters(question: str) -> None:
+    title, *parts = read_typed_test(f"Year 1 Art\n{question * 2}")
+    assert title.settings.kind == "unused"
+    assert [(part.options, part.settings.key) for part in parts] == [(COLOUR_NAMES, frozenset({1}))] * 2
+    assert parts[0].title == question.splitlines()[0]
+
+
+def test_the_heading_of_a_table_of_options_stays_in_the_question() -> None:
+    question = "Pick one.\n" + table(("Colour", "Tick"), ("Red", ""), ("Tan", ""), ("Blue", ""))
+    part = questions(numbered(question, 1, 2))[0]
+    assert part.options == COLOUR_NAMES
+    assert part.text.replace("\\", "").split() == ["Pick", "one.", "Colour", "Tick"]
+
+
+@pytest.mark.parametrize(
+    "odd",
+    [
+        "Is it red?\n**Yes**\nNo\n",
+        f"{PLAIN}Well done\n",
+        "Which?\nRed\nTan\nBlue\nWell done\nAnswer: Tan\n",
+        "Which?\n**Red**\n\nTan\nBlue\n",
+    ],
+)
+def test_an_unusual_number_of_unlabelled_options_gives_no_key(odd: str) -> None:
+    *usual, last = questions(f"{numbered(PLAIN, 1, 2)}3. {odd}")
+    assert all(part.settings.key == {1} for part in usual)
+    assert last.settings.needs_key
+    assert last.origin == "Some options may not have been recognised"
+    assert "**" not in last.text
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        numbered("Explain this.\n" + table(("Red", "1"), ("Tan", "2"), ("Blue", "3")), 1, 2),
+        numbered("Complete this.\n" + table(("Red", "", ""), ("Tan", "", ""), ("Blue", "", "")), 1, 2),
+        numbered("Fill this in.\n" + table(("Red", ""), ("", "2"), ("Blue", "")), 1, 2),
+        numbered("What is shown?\nint x = 1;\nx++;\nprint(x);\n", 1, 2),
+        numbered("Discuss.\nGive examples.\nWrite a page.\n", 1, 2),
+        numbered("Why?\n", 1, 2, 3) + numbered(PLAIN, 4, 5),
+        numbered("Fill this in.\n" + table(("Red", ""), ("Tan", "2"), ("Blue", "")), 1, 2),
+        numbered("Go on.\n" + table(("Red", ""), ("", ""), ("", "")), 1, 2),
+    ],
+    ids=["data", "grid", "gaps", "code", "instructions", "minority", "an example", "empty rows"],
+)
+def test_other_blocks_are_not_options(text: str) -> None:
+    assert {(part.settings.kind, part.options) for part in questions(text)} == {("essay", ())}
+
+
+@pytest.mark.parametrize("lines", ["Explain.\n", "A line\n" * 7, "```\nx\n```\n![](0123456789abcdef.png)\n"])
+def test_a_written_question_may_follow_unlabelled_options(lines: str) -> None:
+    assert questions(f"{numbered(PLAIN, 1, 2)}3. Why?\n{lines}")[-1].settings.kind == "essay"
+
+
+def test_pictures_below_code_can_be_options() -> None:
+    question = "Pick the output.\n```\ndraw()\n```\n" + "![](0123456789abcdef.png)\n" * 3
+    assert [len(part.options) for part in questions(numbered(question, 1, 2))] == [3, 3]
+
+
+def test_a_text_that_asks_something_is_not_a_test() -> None:
+    assert questions("Why read?\nIt is fun.\nWho reads?\nWe all do.") == []
+
+
+def test_a_test_with_labels_has_no_questions_without_any() -> None:
+    parts = questions(f"{PLAIN * 2}1. {CHOICE}")
+    assert [part.title for part in parts] == ["1. Which?"]
+
+
+def test_a_caption_is_not_reported_as_a_missing_word() -> None:
+    (part,) = questions("Question: Which?\nOptions:\nA. Red\nB. Tan")
+    assert not any("missing" in note for note in part.notes)
+
+
+@pytest.mark.parametrize("number", ["", "1. "])
+@pytest.mark.parametrize("options", ["A. Tin\n**B. Iron**", "A. Tin\nB. Iron\nAnswer: B"])
+def test_a_question_that_may_hold_an_earlier_one_gets_no_key(number: str, options: str) -> None:
+    (part,) = questions(f"{number}Is it red?\n**Yes**\nNo\nPick a metal.\n{options}")
+    assert part.settings.needs_key
+    assert "**" not in part.text
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Which?\nII. Ice\nIII. Tin\nIV. Salt",
+        "Which?\n1. Ice\n2. Tin\n3. Salt",
+        "Which?\nint main()\n{\nrun();\n}",
+        "Which?\n```\nrun()\n```\nLook.\nThink.",
+        "Which?\nLook.\nThink.",
+        "Read this.\nIce floats.\nTin melts.\nWhich?",
+    ],
+)
+def test_statements_and_code_in_a_question_keep_its_key(text: str) -> None:
+    (part,) = questions(f"7. {text}\nA. One\nB. Two\nAnswer: B")
+    assert part.settings.key == {1}
+
+
+def test_a_written_question_with_several_lines_has_no_doubtful_options() -> None:
+    (part,) = questions("1. Why?\nLook.\nThink.\nWrite.")
+    assert part.origin == ""

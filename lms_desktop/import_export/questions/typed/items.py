@@ -34,7 +34,13 @@ from lms_desktop.import_export.questions.typed.keys import (
     has_verdict,
     without_verdicts,
 )
-from lms_desktop.import_export.questions.typed.labels import INNER_ANSWER, LETTER, LineKind, label_lines
+from lms_desktop.import_export.questions.typed.labels import (
+    INNER_ANSWER,
+    LETTER,
+    LineKind,
+    label_lines,
+    without_caption,
+)
 from lms_desktop.import_export.questions.typed.lines import COLOURS, OBJECT, read_lines, to_html, to_markdown
 from lms_desktop.import_export.questions.typed.sources import TypedSource
 from lms_desktop.import_export.questions.typed.structure import (
@@ -261,7 +267,8 @@ def _written_texts(question: QuestionSegment) -> Iterator[str]:
     options = {option.row.line: option.row.content for option in question.options}
     for row in question.rows:
         if row.kind is not LineKind.ANSWER and row.line.number not in answers:
-            yield escape(without_verdicts(options.get(row.line, row.content).text))
+            line = without_caption(options.get(row.line, row.content))
+            yield escape(without_verdicts(line.text))
 
 
 def _settings(question: QuestionSegment, key: StatedKey) -> PartSettings:

@@ -142,7 +142,7 @@ class KeyFinder:
         if question in self._listed:
             yield self._listed[question]
         marks = list(self._marks(question))
-        if marks and has_stray_options(question):
+        if question.is_split_uncertain or (marks and has_stray_options(question)):
             yield StatedKey(origin=_("Some options may not have been recognised"))
         yield from marks
 
@@ -278,7 +278,8 @@ def has_stray_options(question: QuestionSegment) -> bool:
     """Return whether some options seem to be in the question's text, or to belong to another question."""
     names = [option.row.name for option in question.options if option.row.name]
     has_bullets = not names and any(re.match(rf"\s*{BULLET}", line.text) for line in question.stem)
-    return has_bullets or has_verdict(question.stem[1:]) or len(set(names)) < len(names)
+    has_repeats = len(set(names)) < len(names)
+    return question.is_split_uncertain or has_bullets or has_repeats or has_verdict(question.stem[1:])
 
 
 def _is_ticked(option: TypedOption) -> bool:

@@ -65,7 +65,7 @@ _EXPLANATION: Final = re.compile(
     re.IGNORECASE,
 )
 _SECTION: Final = re.compile(r"\s*+(?:(?i:section|part|partie|parte|sección)[ -]+(?:[A-H]|[IVX]+|\d+)\b)")
-CAPTION: Final = re.compile(rf"\s*+(?:{_QUESTION_WORD}|options|choices) ?:\s*", re.IGNORECASE)
+_CAPTION: Final = re.compile(rf"\s*+(?:{_QUESTION_WORD}|options|choices) ?:\s*", re.IGNORECASE)
 _RULE: Final = re.compile(r"\s*+[-=*─]{3,}")
 
 
@@ -129,6 +129,12 @@ def label_line(line: TypedLine) -> LabelledLine:
     return LabelledLine(
         line, LineKind.HEADING if line.is_heading or _SECTION.match(line.text) else LineKind.TEXT
     )
+
+
+def without_caption(line: TypedLine) -> TypedLine:
+    """Return a line without a label such as "Question:" or "Options:"."""
+    match = _CAPTION.match(line.text)
+    return line.cut(match.end()) if match else line
 
 
 def label_lines(lines: Sequence[TypedLine]) -> list[LabelledLine]:

@@ -3,13 +3,21 @@
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from itertools import takewhile
+from itertools import pairwise, takewhile
+from statistics import mode
 from typing import Final
 
 from lms_desktop.import_export.questions.typed.answer_lists import letter_entries
-from lms_desktop.import_export.questions.typed.labels import BULLET, CAPTION, LETTER, LabelledLine, LineKind
+from lms_desktop.import_export.questions.typed.labels import (
+    BULLET,
+    LETTER,
+    LabelledLine,
+    LineKind,
+    without_caption,
+)
 from lms_desktop.import_export.questions.typed.lines import OBJECT, TypedLine
 from lms_desktop.import_export.questions.typed.numbering import resolve_numbers
+from lms_desktop.import_export.questions.typed.unlabelled import is_prose, read_option_table, split_options
 
 _LOOKAHEAD: Final = 150  # lines
 _BARE_LETTER: Final = re.compile(rf"\s*{LETTER}", re.IGNORECASE)
@@ -44,16 +52,23 @@ class AnswerListSegment(Segment):
 
 @dataclass(eq=False)
 class QuestionSegment(Segment):
-    """A question. `answers` holds the text of each answer line, without its label."""
+    """A question.
+
+    Attributes:
+        answers: The text of each answer line, without its label.
+        is_split_uncertain: Its text may include options, or its options may include other text.
+    """
 
     stem: list[TypedLine] = field(default_factory=list)
     options: list[TypedOption] = field(default_factory=list)
     answers: list[list[TypedLine]] = field(default_factory=list)
     explanation: list[TypedLine] = field(default_factory=list)
+    is_split_uncertain: bool = False
 
     @property
     def number(self) -> int | None:
-        return self.rows[0].ordinal if self.rows[0].kind is LineKind.NUMBER else None
+        first = self.rows[0]
+        return first.ordinal if first.kind is LineKind.NUMBER and first.name else None
 
 
 def look_like_parts(options: Sequence[TypedOption]) -> bool:
@@ -65,7 +80,10 @@ def look_like_parts(options: Sequence[TypedOption]) -> bool:
 def find_segments(rows: Sequence[LabelledLine]) -> list[Segment]:
     """Return segments that hold each of the rows once, in order."""
     segments = _Segmenter(resolve_numbers(rows)).read()
-    _find_unlabelled_options([segment for segment in segments if isinstance(segment, QuestionSegment)])
+    if all(type(segment) is Segment for segment in segments):
+        unlabelled = _Segmenter(_mark_unlabelled_questions(rows)).read()
+        return unlabelled if _find_unlabelled_options(unlabelled) else segments
+    _find_unlabelled_options(segments)
     return segments
 
 
@@ -201,10 +219,10 @@ class _Segmenter:
             question.options = _unlettered_options(stem)
             stem = stem[: len(stem) - sum(len(option.lines) for option in question.options)]
         first = stem[0].line if question.number is None else stem[0].content
-        for line in (first, *(row.line for row in stem[1:] if row.kind is not LineKind.RULE)):
-            caption = CAPTION.match(line.text)
-            question.stem.append(line.cut(caption.end()) if caption else line)
+        others = (row.line for row in stem[1:] if row.kind is not LineKind.RULE)
+        question.stem = [without_caption(line) for line in (first, *others)]
         question.rows = list(self._rows[start : self._index])
+        question.is_split_uncertain = bool(question.options) and _may_hold_question(stem)
         return question
 
     def _read_stem(self, question: QuestionSegment) -> None:
@@ -351,17 +369,41 @@ def _unlettered_options(stem: Sequence[LabelledLine]) -> list[TypedOption]:
     return []
 
 
-def _find_unlabelled_options(questions: Sequence[QuestionSegment]) -> None:
-    """Take three to five plain lines below a question for options, if most of the test has that shape."""
-    candidates = {}
-    for question in questions:
-        lines = [line for line in question.stem if line.text]
-        is_prose = not any(line.block or line.text.endswith((";", "{", "?", "__")) for line in lines[1:])
-        is_alike = len({line.text.strip() == OBJECT for line in lines[1:]}) == 1  # all pictures, or none
-        if not question.options and is_prose and is_alike and 3 <= len(lines) - 1 <= 5:
-            candidates[question] = lines
-    if len(candidates) < max(len(questions) / 2, 2):
-        return
-    for question, (first, *others) in candidates.items():
-        question.stem = [first]
-        question.options = [TypedOption(LabelledLine(line)) for line in others]
+def _may_hold_question(stem: Sequence[LabelledLine]) -> bool:
+    """Return whether a question's text may include an earlier question, whose options have no labels."""
+    for index, row in enumerate(stem):
+        if not row.line.text.endswith("?"):
+            continue
+        below = stem[index + 1 : index + 4]  # two options, and the next question
+        is_labelled = any(other.name or _ROMAN.match(other.line.text) for other in below[:2])
+        if len(below) == 3 and not is_labelled and is_prose([other.line for other in stem[index + 1 :]]):
+            return True
+    return False
+
+
+def _mark_unlabelled_questions(rows: Sequence[LabelledLine]) -> list[LabelledLine]:
+    """Start a question at each line that asks something, or is directly above a table of options."""
+    marked = list(rows)
+    for index, (row, below) in enumerate(pairwise(rows)):
+        if row.line.text.endswith("?") or read_option_table(below.line):
+            marked[index] = LabelledLine(row.line, LineKind.NUMBER)
+    return marked
+
+
+def _find_unlabelled_options(segments: Sequence[Segment]) -> bool:
+    """Take the last block of each question for its options, and return True, if most have three to five."""
+    questions = [segment for segment in segments if isinstance(segment, QuestionSegment)]
+    splits = {
+        question: split
+        for question in questions
+        if not question.options and (split := split_options(question.stem))
+    }
+    counts = [len(split.options) for split in splits.values()]
+    if sum(3 <= count <= 5 for count in counts) < max(len(questions) / 2, 2):
+        return False
+    usual = mode(counts)
+    for question, split in splits.items():
+        question.stem = split.stem
+        question.options = [TypedOption(LabelledLine(first), more) for first, *more in split.options]
+        question.is_split_uncertain = len(split.options) != usual
+    return True
