@@ -55,10 +55,15 @@ def format_backup_contents(contents: BackupContents) -> str:
             n=format_integer(contents.submissions)
         ),
         ngettext("{n} file", "{n} files", contents.files).format(n=format_integer(contents.files))
-        + f" ({format_size(contents.bytes)})",
+        + _size_of_files(contents),
         *([_("{n} of them missing").format(n=format_integer(contents.missing))] if contents.missing else []),
     )
     return ", ".join(parts)
+
+
+def _size_of_files(contents: BackupContents) -> str:
+    """Return a suffix for the number of files. It omits the records, so it is not the size of the backup."""
+    return f" ({format_size(contents.bytes)})" if contents.bytes else ""
 
 
 def _describe_risk(state: BackupState) -> str:
@@ -160,15 +165,16 @@ class BackupPage(Page):
                         (_("People"), "people", 95),
                         (_("Courses"), "courses", 85),
                         (_("Submissions"), "submissions", 115),
-                        (_("Files"), "files", 70),
                     )
                 ),
                 Column(
-                    _("Size"),
-                    lambda item: "" if item.problem else format_size(item.contents.bytes),
-                    105,
+                    _("Files"),
+                    lambda item: (
+                        "" if item.problem else f"{item.contents.files}{_size_of_files(item.contents)}"
+                    ),
+                    175,
                     right=True,
-                    key=lambda item: item.contents.bytes,
+                    key=lambda item: item.contents.files,
                 ),
             ],
             identity=lambda item: item.name,

@@ -12,6 +12,7 @@ from lms_desktop.backup.format import PartKind, encode_index
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.trust.primitives import SigningKey
+from lms_desktop.views.machines.backup import format_backup_contents
 from tests.e2e.lab import create_classroom, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.machines.drives import show_as_removable
@@ -98,6 +99,32 @@ def test_manual_backup_and_restore(single_node_school: DemoSchool, run: Runner, 
     assert new.find("nav.backup")
     for actor in (ines, new):
         actor.close()
+
+
+def test_only_the_files_of_a_backup_have_a_size(
+    single_node_school: DemoSchool, run: Runner, tmp_path: Path
+) -> None:
+    share = tmp_path / "share"
+    share.mkdir()
+    ines = Actor(single_node_school, run, "A").sign_in("ines")
+    ines.press("nav.backup")
+    ines.type("backup.folder", str(share))
+    ines.press("backup.save", settle=False)
+    page = ines.page
+    rows = page.table.rows
+    ines.wait_until(lambda: "1 person" in page._contents.text() and rows.rows)
+
+    def cells() -> list[str]:
+        return [rows.index(0, column).data() for column in range(rows.columnCount())]
+
+    assert "0 bytes" not in " ".join((*cells(), page._contents.text()))
+
+    (backup,) = rows.rows
+    with_files = replace(backup.contents, files=3, bytes=2_800)
+    page.table.set_rows([replace(backup, contents=with_files)])
+    assert cells()[-1] == "3 (2.8 kB)"
+    assert "3 files (2.8 kB)" in format_backup_contents(with_files)
+    ines.close()
 
 
 def test_stick_backup_outlasts_the_lock_and_a_new_computer_finds_it(
