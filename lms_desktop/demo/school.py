@@ -41,9 +41,9 @@ STUDENTS = (
 )
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class DemoPerson:
-    """A demo account and its passphrase."""
+    """A demo account and its current passphrase."""
 
     name: str
     username: str

@@ -20,12 +20,13 @@ from lms_desktop.demo.launcher.window import SIZE, DemoLauncherWindow
 from lms_desktop.demo.school import DemoPerson, DemoSchool
 from lms_desktop.school.limits import CONVERSATION_ID_BYTES
 from lms_desktop.views.grading.grading_page import GradingPage
+from lms_desktop.views.screen.page import Route
 from tests.support.tutor.practice_quizzes import publish_items
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.barrier import wait_for_render
 from tests.views.controls import press, wait_for_control
 from tests.views.runner import Runner, find, visible_text
-from tests.views.school import open_session
+from tests.views.school import get_demo_person, open_session
 
 
 @pytest.fixture
@@ -127,6 +128,43 @@ def test_locking_signing_out_and_closing_do_not_strand_the_user(open_launcher, r
     run.until(lambda: session.locked)
     assert not launcher.windows
     assert not launcher.closed.is_set()
+
+
+def sign_in_with_the_link(run: Runner, window: DemoAppWindow) -> None:
+    run.until(lambda: window.session is None and window.sign_in_view.isVisible() and not window.tasks.running)
+    press(run, window, "demo.sign_in")
+    run.until(lambda: window.is_signed_in or "Incorrect" in window.sign_in_view.problem.text())
+    assert window.is_signed_in
+
+
+def test_the_link_signs_in_after_a_change_of_passphrase(open_launcher, run: Runner) -> None:
+    launcher = open_launcher()
+    press(run, launcher, "launcher.student")
+    mia = window_of(run, launcher, "mia")
+    mia.shell.navigate(Route("settings"))
+    press(run, mia, "settings.more")
+    press(run, mia, "settings.change_passphrase")
+    wait_for_control(run, mia, "change_passphrase.current").setText(mia.person.passphrase)
+    press(run, mia, "change_passphrase.ok")
+    press(run, mia, "new_passphrase.written")
+    press(run, mia, "new_passphrase.ok")
+    sign_in_with_the_link(run, mia)
+
+
+def test_the_link_signs_in_after_a_reset(open_launcher, run: Runner, school: DemoSchool) -> None:
+    launcher = open_launcher()
+    press(run, launcher, "launcher.student")
+    mia = window_of(run, launcher, "mia")
+    mia.sign_out()
+    wait_for_control(run, mia, "signin.username").setText("mia")
+    press(run, mia, "signin.forgot")
+    wait_for_control(run, mia, "forgot.username").setText("omar")
+    find(mia, "forgot.passphrase").setText(get_demo_person(school, "omar").passphrase)
+    press(run, mia, "forgot.ok")
+    press(run, mia, "passphrase.written")
+    press(run, mia, "passphrase.continue")
+    window_of(run, launcher, "mia").sign_out()
+    sign_in_with_the_link(run, mia)
 
 
 @pytest.mark.usefixtures("tutor_host")

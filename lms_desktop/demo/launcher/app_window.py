@@ -11,7 +11,7 @@ from typing import Final, cast
 
 from PySide6.QtCore import Signal
 from PySide6.QtGui import QCloseEvent
-from PySide6.QtWidgets import QBoxLayout
+from PySide6.QtWidgets import QBoxLayout, QWidget
 
 from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.errors import ClientError
@@ -22,7 +22,9 @@ from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import DemoPerson
 from lms_desktop.i18n import _
 from lms_desktop.school.machines.lifecycle import MAX_IDLE_MINUTES
+from lms_desktop.views.shell.passphrase_dialogs import NewPassphraseDialog
 from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.signin.signin import PassphraseView
 from lms_desktop.views.widgets.common import Banner, button, escape_mnemonics, relabel
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.screen_reader import announce
@@ -44,6 +46,8 @@ class DemoAppWindow(AppWindow):
     tour_requested = Signal()
     step_requested = Signal(object)
     sign_in_requested = Signal()
+    passphrase_changed = Signal(str, str)
+    """Emitted with a username and the new passphrase that this window has shown for it."""
 
     def __init__(self, node: DemoNode, person: DemoPerson) -> None:
         user_data = node.folder / f"user-{person.username}"
@@ -108,6 +112,17 @@ class DemoAppWindow(AppWindow):
         form.sign_in_button.click()
         await self._wait_for_task("attempt")
         return self.is_signed_in
+
+    def show_view(self, view: QWidget) -> None:
+        super().show_view(view)
+        if isinstance(view, PassphraseView):  # after a reset
+            self.passphrase_changed.emit(view.username, view.passphrase)
+
+    def _on_access_ended(self, session: Session, reason: str) -> None:
+        # A change of passphrase ends the session once it is committed, while its dialog is still open.
+        for dialog in self.findChildren(NewPassphraseDialog):
+            self.passphrase_changed.emit(session.person.username, dialog.change.passphrase)
+        super()._on_access_ended(session, reason)
 
     async def _wait_for_task(self, key: str) -> None:
         while self.tasks.is_running(key):  # noqa: ASYNC110

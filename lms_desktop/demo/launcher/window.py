@@ -303,9 +303,15 @@ class DemoLauncherWindow(QWidget):
         window.tour_requested.connect(lambda: bring_to_front(self))
         window.step_requested.connect(self._start_step)
         window.sign_in_requested.connect(lambda: self.open_as(person.username))
+        window.passphrase_changed.connect(self._remember_passphrase)
         self.windows[person.username] = window
         self._power_cuts.pop(person.username, None)
         return window
+
+    def _remember_passphrase(self, username: str, passphrase: str) -> None:
+        person = self._find_person(username)
+        if person is not None:
+            person.passphrase = passphrase
 
     async def _sign_in(self, window: DemoAppWindow, step: WindowStep | Detour | None) -> None:
         if not await window.sign_in():

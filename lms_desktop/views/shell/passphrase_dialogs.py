@@ -60,7 +60,7 @@ class NewPassphraseDialog(Dialog):
             parent, "new_passphrase", _("Your new passphrase"), _("&Change passphrase"), context.messages
         )
         self._context = context
-        self._change = change
+        self.change = change
         spelling = ". ".join(f"{word}: {', '.join(word.upper())}" for word in change.passphrase.split())
         words = named(label(change.passphrase, "secret", wrap=True), "new_passphrase.words", spelling)
         digits = label(format_as_digits(change.passphrase), "secret", wrap=True)
@@ -85,4 +85,4 @@ class NewPassphraseDialog(Dialog):
 
     async def _publish(self) -> None:
         await self._context.workspaces.flush()
-        await publish_change(self._context.session, self._change)
+        await publish_change(self._context.session, self.change)

@@ -375,6 +375,8 @@ class PassphraseView(QWidget):
         from lms_desktop.client.keys.key_unlock import format_as_digits  # lazy, for faster start-up
 
         super().__init__()
+        self.username = username
+        self.passphrase = passphrase
         digits = label(format_as_digits(passphrase), "secret", wrap=True)
         digits.setAlignment(Qt.AlignmentFlag.AlignCenter)
         digits.setObjectName("passphrase.digits")
