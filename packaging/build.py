@@ -78,11 +78,13 @@ def build_frozen() -> Path:
     wanted = fingerprint()
     if FINGERPRINT_FILE.exists() and FINGERPRINT_FILE.read_text("ascii") == wanted and BUNDLE.exists():
         return BUNDLE
+    import contents
     import licences
     import native
 
     from lms_desktop.gateway.site import has_bytecode, prepare_site
 
+    contents.search_models()  # Inside PyInstaller, a missing model would end in a traceback.
     FINGERPRINT_FILE.unlink(missing_ok=True)
     if not has_bytecode(prepare_site()):
         raise SetupError(

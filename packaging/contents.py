@@ -10,6 +10,7 @@ from contextlib import suppress
 from pathlib import Path, PurePath, PurePosixPath
 from typing import TYPE_CHECKING
 
+from bootstrap import SetupError
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
@@ -129,11 +130,23 @@ def resources() -> Iterator[tuple[str, str]]:
 
 
 def search_models() -> list[SearchModel]:
-    """Return the encoder and the reranker that the tutor would load. Any other reranker is not bundled."""
-    from lms_desktop.tutor.retrieval.encoder import ENCODER  # the spec adds `ROOT` to the path later
+    """Return the encoder and the reranker that the tutor would load. Any other reranker is not bundled.
+
+    Raises:
+        SetupError: One of them is missing or damaged.
+    """
+    from lms_desktop.tutor.retrieval.encoder import ENCODER, EncoderError  # the spec adds `ROOT` later
     from lms_desktop.tutor.retrieval.reranker import find_reranker
 
-    return [ENCODER, find_reranker()]
+    try:
+        ENCODER.verify()
+        return [ENCODER, find_reranker()]
+    except EncoderError as error:
+        # Each environment has its own models, so the command names this interpreter.
+        raise SetupError(
+            "The tutor's models are missing or damaged. Download them (about 1 GB), then build again:\n"
+            f"{sys.executable} -m lms_desktop tutor get {ENCODER.published.name}"
+        ) from error
 
 
 def languages() -> frozenset[str]:
