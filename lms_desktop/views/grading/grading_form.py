@@ -23,10 +23,12 @@ from lms_desktop.client.keys.encryption import FeedbackFiles, GradeContent
 from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
+from lms_desktop.text.markdown import markdown_to_html
 from lms_desktop.views.grading.grading_status import release_badge
 from lms_desktop.views.grading.rubric_panel import RubricPanel
 from lms_desktop.views.grading.submission_details import SubmissionDetails, describe_work, other_grader_notice
 from lms_desktop.views.grading.version_picker import VersionPicker
+from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
@@ -57,6 +59,7 @@ MIN_RUBRIC_HEIGHT = 140  # pixels
 MIN_FEEDBACK_LINES = 4
 FEEDBACK_PADDING = 28  # pixels around the caption and the text
 STATUS_HEIGHT = 46  # pixels for three lines
+PREVIEW_DELAY_MS = 700  # Laying out a long table after every keystroke would slow down typing.
 LABELLED_KEYS = (Qt.Key.Key_G, Qt.Key.Key_C, Qt.Key.Key_Z)
 """The shortcuts that the page's labels name. They also work in the points field, which needs no letters."""
 NAVIGATION_KEYS = (Qt.Key.Key_J, Qt.Key.Key_K, Qt.Key.Key_V)
@@ -100,6 +103,11 @@ class GradingForm(QWidget):
         self.feedback = named(PlainTextEdit(), "grading.feedback", _("Feedback"))
         self.feedback.setTabChangesFocus(True)
         self.feedback.setPlaceholderText(_("Add feedback for the student ..."))
+        self._preview_text = RichTextLabel("grading.feedback_preview", _("Feedback preview"))
+        self._preview = Card(label(_("Feedback preview"), "strong"), self._preview_text, gap=2, padding=10)
+        self._preview.hide()
+        self._preview_timer = QTimer(self, singleShot=True, interval=PREVIEW_DELAY_MS)
+        self._preview_timer.timeout.connect(self._update_preview)
         self.returned: FeedbackFiles | None = None
         self.attach_button = button(
             _("Return &files ..."), "grading.attach", kind="link", on_click=self.attach_requested.emit
@@ -155,6 +163,7 @@ class GradingForm(QWidget):
             self._note,
             self.versions,
             hbox(self._submission_label, returned, stretch=0),
+            self._preview,
         )
         self._rubric_area = ScrollPage(self.rubric, None, padding=0)
         self._rubric_area.setSizePolicy(QSizePolicy.Policy.Preferred, QSizePolicy.Policy.Ignored)
@@ -312,6 +321,7 @@ class GradingForm(QWidget):
         self._row = student
         self.update_row(student)
         if is_new_student:
+            self.details.verticalScrollBar().setValue(0)  # Notices are above the preview.
             self._select_points()
             self.rubric.start_student(
                 self.open_request.request.content.criterion if self.open_request else None
@@ -458,8 +468,19 @@ class GradingForm(QWidget):
             _("Keep {name}'s grade: {points}").format(name=conflict.other_grader, points=theirs),
         )
 
+    def _update_preview(self) -> None:
+        """Render feedback that is hard to read as Markdown, such as an external grader's results."""
+        text = self.feedback.toPlainText()
+        html = markdown_to_html(text, is_message=True)
+        needs_preview = "<table" in html or "<pre" in html
+        self._preview_text.set_text(text if needs_preview else "")
+        self._preview.setVisible(needs_preview)
+
     def _on_text(self) -> None:
-        if not self._filling:
+        if self._filling:
+            self._update_preview()
+        else:
+            self._preview_timer.start()
             self._on_edit()
 
     def _on_edit(self) -> None:
