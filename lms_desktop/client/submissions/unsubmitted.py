@@ -119,6 +119,12 @@ async def assignment_titles(session: Session) -> dict[int, str]:
     return result
 
 
+async def is_resubmission(session: Session, assignment: int) -> bool:
+    """Return whether submitting would replace a version of the student's that is still submitted."""
+    rows = await session.query(list_submission_versions, assignment, session.person.number, ())
+    return any(row.is_current for row in rows)
+
+
 async def is_all_synced(session: Session) -> bool:
     """Return whether all the unsubmitted work can be continued on another computer."""
     answers = await load_local_answers(session)

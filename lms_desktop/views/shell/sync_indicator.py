@@ -36,6 +36,7 @@ class UserWrites:
         replica_count: See `min_replica_count`.
         awaited: A storage node that is off, and for which the accepted writes wait. Otherwise empty.
         unsubmitted: The titles of the assignments with unsubmitted work, by ID.
+        resubmissions: The IDs of those that already have a submitted version.
     """
 
     pending: int = 0
@@ -44,6 +45,7 @@ class UserWrites:
     replica_count: int = 0
     unsubmitted: dict[int, str] = field(default_factory=dict)
     awaited: str = ""
+    resubmissions: frozenset[int] = frozenset()
 
 
 async def load_user_writes(session: Session, status: NodeStatus) -> UserWrites:
@@ -56,7 +58,9 @@ async def load_user_writes(session: Session, status: NodeStatus) -> UserWrites:
     rejected = len(await submit.list_rejected_submissions(session, outbox))
     rejected += sum(notice.is_for_submission for notice in await load_author_notices(session))
     awaited = await find_awaited_storage_node(session) if accepted else ""
-    return UserWrites(len(items) - accepted, accepted, rejected, replica_count, titles, awaited)
+    resubmissions = frozenset([each for each in titles if await unsubmitted.is_resubmission(session, each)])
+    pending = len(items) - accepted
+    return UserWrites(pending, accepted, rejected, replica_count, titles, awaited, resubmissions)
 
 
 @dataclass(frozen=True, slots=True)
@@ -151,6 +155,8 @@ def _submission_status(state: SyncState) -> Badge | None:
     if work.rejected:
         text = ngettext("{n} submission rejected", "{n} submissions rejected", work.rejected)
         return text.format(n=work.rejected), "danger"
+    if state.open_assignment in work.resubmissions:
+        return _("Changes not submitted"), "warning"
     if work.unsubmitted and state.open_assignment in (None, *work.unsubmitted):
         return _("Not submitted yet"), "warning"
     if work.awaited:

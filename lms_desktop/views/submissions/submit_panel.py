@@ -344,6 +344,9 @@ class SubmitPanel(Card):
             self._reminder.set_message(text, "warning")
         elif prepared is not None and prepared.is_unchanged:
             self._reminder.set_message(_("No changes since your last submission"), "accent")
+        elif current:
+            text = _("Your changes are not submitted. Press Submit to replace version {number}.")
+            self._reminder.set_message(text.format(number=current.number), "warning")
         else:
             self._reminder.set_message(
                 _("Not submitted yet. Press Submit when your files are ready."), "warning"

@@ -128,6 +128,30 @@ def test_text_entry_is_kept_until_submitted(zofia: Actor) -> None:
     assert zofia.page.context.workspaces.typed_answer(zofia.page.assignment_id).answer.text == ""
 
 
+def test_submitted_work_is_not_called_unsubmitted_during_a_resubmission(zofia: Actor) -> None:
+    status = zofia.window.shell.status
+    submit_file(zofia, SAMPLE)
+    zofia.press("submission.resubmit")
+    zofia.wait_for_text("RECEIPT")
+    zofia.page.submit_panel.selection.add_files([OTHER])
+    zofia.find("submission.submit")
+    assert "Press Submit to replace version 1" in zofia.visible_text()
+    zofia.wait_until(lambda: status.text().strip() == "Changes not submitted")
+    assert "Not submitted yet" not in zofia.visible_text()
+
+
+def test_work_that_follows_an_unsubmitted_version_is_not_submitted_yet(zofia: Actor) -> None:
+    status = zofia.window.shell.status
+    submit_file(zofia, SAMPLE)
+    zofia.press("submission.unsubmit")
+    zofia.press("withdraw.ok")
+    zofia.find("submission.drop.choose")
+    zofia.page.submit_panel.selection.add_files([OTHER])
+    zofia.wait_for_text("Not submitted yet. Press Submit")
+    zofia.settle()
+    zofia.wait_until(lambda: status.text().strip() == "Not submitted yet")
+
+
 def test_unrenderable_pdf_form_warns_before_submission(zofia: Actor, tmp_path: Path) -> None:
     panel = zofia.page.submit_panel
     panel.selection.picker.drop_zone.dropped.emit(pdfs.dynamic_form(tmp_path))
