@@ -267,10 +267,22 @@ def test_scores_out_of_more_than_the_assignments_points_need_a_scale(shell: Shel
     write_results(RESULTS, "yusuf", 1, {"score": 30})
     mia, yusuf = grading(shell, "import", "results", status=9)["students"]
     assert drafts(room) == {}, "8 of 40 is not 8 of 20"
-    assert "--out-of 40" in mia["message"]
+    assert "worth 40 points" in mia["message"]
     assert "--out-of" in yusuf["message"]
     states(shell, "--out-of", "40")
     assert drafts(room) == {"mia": 400, "yusuf": 1500}
+
+
+def test_a_total_that_adds_up_the_tests_has_their_scale(shell: Shell) -> None:
+    room = shell.room
+    score_everyone(room)
+    tests = [{"score": 0.1, "max_score": 50}, {"score": 0.2, "max_score": 50}]
+    write_results(RESULTS, "mia", 1, {"score": 0.1 + 0.2, "tests": tests})  # as gradescope-utils writes it
+    write_results(RESULTS, "yusuf", 1, {"score": 0.06, "tests": tests})  # The grader has scaled this one.
+    assert states(shell, status=9) == {"mia": "rejected", "yusuf": "saved"}
+    write_results(RESULTS, "mia", 1, {"score": 0, "tests": [{"score": 0, "max_score": 100}]})
+    states(shell)
+    assert drafts(room) == {"mia": 0, "yusuf": 6}
 
 
 def test_a_course_can_be_named_by_its_title(shell: Shell) -> None:

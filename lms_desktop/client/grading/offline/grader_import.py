@@ -209,7 +209,8 @@ class _ScoreReader:
             numbers = {"full": format_points(hundredths), "points": format_points(maximum)}
             raise InvalidInputError(
                 _("The tests are worth {full} points, but the assignment {points}.").format(**numbers),
-                hint=_("Add --out-of {full} to scale the scores.").format(**numbers),
+                # A grader that stops at the first failure reports only a part of its full score.
+                hint=_("Give the grader's full score with --out-of."),
             )
 
     def _scale(self, hundredths: Decimal) -> int:

@@ -32,6 +32,7 @@ MAX_RESULTS_BYTES = 10_000_000
 MAX_SCORE = 10**7
 """The largest score of a grader, in points. It is scaled before it is compared with the assignment's."""
 _MAX_TESTS = 10_000  # Three bytes declare a test, and every run of a timer formats each one again.
+_ROUNDING_ERROR = Decimal("0.005")  # Graders add floats, and may round the sum to two decimals.
 _MAX_ERROR_LENGTH = 300
 _MAX_NAME_LENGTH = 200
 _MIN_OUTPUT_LENGTH = 100
@@ -91,10 +92,15 @@ class GraderResults(msgspec.Struct, frozen=True):
         return sum(filter(None, scores), Decimal())
 
     def full_score(self) -> Decimal:
-        """Return the sum of the tests' maximums, or 0 if a top-level score overrides the tests."""
-        if self.score is not None:
+        """Return the sum of the tests' maximums, or 0 if the total may be on another scale.
+
+        Most graders repeat the sum of the tests as the top-level score. A score of 0 fits every scale.
+        """
+        tests = self.tests or ()
+        earned = sum(filter(None, (test.score for test in tests)), Decimal())
+        if self.score is not None and (not self.score or abs(self.score - earned) > _ROUNDING_ERROR):
             return Decimal()
-        return sum(filter(None, (test.max_score for test in self.tests or ())), Decimal())
+        return sum(filter(None, (test.max_score for test in tests)), Decimal())
 
     def visibility_of(self, test: GraderTest | None = None) -> ResultVisibility:
         """Return the visibility of a test, or without one, that of the top-level output."""
