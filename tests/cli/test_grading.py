@@ -285,6 +285,53 @@ def test_a_total_that_adds_up_the_tests_has_their_scale(shell: Shell) -> None:
     assert drafts(room) == {"mia": 0, "yusuf": 6}
 
 
+def test_a_total_that_a_student_has_seen_is_not_hidden_again(shell: Shell) -> None:
+    room = shell.room
+    mia = room.students[0]
+
+    def shown_points(*flags: str) -> int | None:
+        states(shell, "--release", *flags)
+        grade = seen_by(room, mia)
+        assert grade is not None
+        return grade.points
+
+    hand_in(room, mia)
+    write_results(RESULTS, "mia", 1, {"tests": TESTS})
+    now = int(time.time() * 1000)
+    edit(room, due=now - DAY_MS)
+    assert shown_points() == 800
+    edit(room, due=now + DAY_MS)
+    assert shown_points() == 800
+
+    hand_in(room, mia, text="Does this change a hidden test's result?")
+    write_results(RESULTS, "mia", 2, {"tests": TESTS})
+    assert shown_points() is None
+    assert shown_points("--published") == 800
+    assert shown_points() == 800
+
+
+def test_a_partner_who_is_confirmed_later_is_released_the_same_grade(shell: Shell) -> None:
+    room = shell.room
+    mia, yusuf = room.students
+    edit(room, allows_partners=True)
+    hand_in(room, mia)
+    asyncio.run(name_partner(mia, assignment=room.assignment, student=yusuf.person.number))
+    write_results(RESULTS, "mia", 1, {"tests": TESTS})
+    states(shell, "--release")
+    asyncio.run(confirm_partner(room.instructor, rows(room)["mia"], yusuf.person.number))
+    states(shell, "--release")
+    assert seen_by(room, yusuf) is None, "His draft has the total, which is still hidden."
+
+    asyncio.run(remove_partner(room.instructor, rows(room)["mia"], yusuf.person.number))
+    states(shell, "--release", "--published")
+    asyncio.run(confirm_partner(room.instructor, rows(room)["mia"], yusuf.person.number))
+    states(shell, "--release", "--published")
+    assert seen_by(room, yusuf) == seen_by(room, mia)
+    shell.run_without_writes(
+        f"grading import {COURSE.code} {room.assignment} results --release --published", user="instructor"
+    )
+
+
 def test_a_course_can_be_named_by_its_title(shell: Shell) -> None:
     room = shell.room
     download = ("grading download", COURSE.title.upper(), str(room.assignment), "work")

@@ -182,7 +182,11 @@ class _ScoreReader:
             grade = GradeContent(self._scale(results.total() * 100), write_feedback(results, allowed))
         except InvalidInputError as error:
             return _rejected(folder.name, error, number)
-        hides_total = allowed == {ResultVisibility.VISIBLE} and results.reveals_unseen_scores(allowed)
+        hides_total = (
+            allowed == {ResultVisibility.VISIBLE}
+            and results.reveals_unseen_scores(allowed)
+            and not _has_seen_total(row, grade)
+        )
         return ScoreLine(row.username, ScoreState.SAVED, "", number, row, grade, hides_total)
 
     def _find_student(self, username: str) -> GradingRow:
@@ -267,6 +271,12 @@ class _ScoreReader:
         if feedback != (row.saved_grade or GradeContent()).feedback:  # An export has it as Markdown already.
             feedback = literal_feedback(feedback)
         return ScoreLine(row.username, ScoreState.SAVED, "", number, row, GradeContent(points, feedback))
+
+
+def _has_seen_total(row: GradingRow, grade: GradeContent) -> bool:
+    """Return whether this version's points are already released, for example before an extension."""
+    released = row.released_grade or GradeContent()
+    return row.released_submission == row.submission and released.points == grade.points
 
 
 def _rejected(username: str, error: InvalidInputError, version: int | None = None) -> ScoreLine:
@@ -412,7 +422,13 @@ class _ScoreImport:
     async def release(self) -> None:
         """Release what each student may see, and the copies of it that their partners get."""
         due = {student: line.shown_grade for student, line in self.lines.items() if not line.is_released}
-        if not due:
+        # A partner may have been confirmed since an earlier release.
+        shared = {
+            student: line.shown_grade
+            for student, line in self.lines.items()
+            if line.is_released and confirmed_partners([self._rows[student]])
+        }
+        if not (due or shared):
             return
         annotated = await self._find_annotated()
         for student in annotated & due.keys():
@@ -431,8 +447,9 @@ class _ScoreImport:
                 ready[student] = due[student]
             else:
                 self._update(student, note=_("Not released: {reason}.").format(reason=line.reason))
-        if ready:
-            partners = {line.row.student for line in preview.lines if _is_copy_of(line, ready)} - annotated
+        shown = shared | ready
+        partners = {line.row.student for line in preview.lines if _is_copy_of(line, shown)} - annotated
+        if ready or partners:
             sent = await release_grades(self._session, preview=preview.only_for({*ready, *partners}))
             is_pending = any(result.is_pending for result in sent)
             for student in ready:
@@ -455,7 +472,7 @@ class _ScoreImport:
 
 
 def _is_copy_of(line: ReleaseLine, grades: Mapping[int, GradeContent]) -> bool:
-    """Return whether a line has a partner's unedited copy of one of `grades`, which are by student ID."""
+    """Return whether a line would release a partner's unedited copy of one of `grades`, by student ID."""
     submitter = confirmed_partners([line.row]).get(line.row.student, 0)
-    is_copy = line.row.has_copied_grade and not line.has_conflict
+    is_copy = line.will_release and line.row.has_copied_grade and not line.has_conflict
     return is_copy and submitter in grades and line.row.saved_grade == grades[submitter]
