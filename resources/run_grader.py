@@ -83,6 +83,7 @@ def sandbox_command(options: argparse.Namespace, inputs: dict[str, Path], script
         command += ["--ro-bind", str(path), str(path)]
     for name, path in inputs.items():
         command += ["--ro-bind", str(path), f"/input/{name}"]
+    command += ["--symlink", "/input/passwd", "/etc/passwd"]
     search_path = ":".join([*(f"{path}/bin" for path in options.tools), "/usr/local/bin:/usr/bin:/bin"])
     command += ["--remount-ro", "/dev", "--remount-ro", "/", "--setenv", "PATH", search_path]
     command += ["--setenv", "HOME", "/tmp", "--setenv", "LANG", "C.UTF-8"]
@@ -140,7 +141,11 @@ def grade(options: argparse.Namespace, files: Path, metadata: dict[str, Any], ta
     """Run the grader, save its output in `target`, and return why it failed, or ""."""
     metadata_file = target / "submission_metadata.json"
     metadata_file.write_text(json.dumps(metadata), "utf-8")
-    inputs = {"source": options.grader, "submission": files, metadata_file.name: metadata_file}
+    # Programs look up their user's name and home. The computer's own file lists other people.
+    users = target / "passwd"
+    users.write_text(f"grader:x:{os.getuid()}:{os.getgid()}::/tmp:/bin/sh\n", "utf-8")
+    inputs = {"source": options.grader, "submission": files, "passwd": users}
+    inputs[metadata_file.name] = metadata_file
     command = sandbox_command(options, inputs, HARNESS)
     with tempfile.TemporaryFile(dir=target) as results, tempfile.TemporaryFile(dir=target) as log:
         try:

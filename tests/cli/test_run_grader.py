@@ -255,6 +255,15 @@ def test_a_grader_that_fails_leaves_only_that_student_ungraded(shell: Shell) -> 
     asyncio.run(eventually(has_left_nothing_running))
 
 
+def test_the_sandbox_has_one_user_with_a_name_and_a_home(shell: Shell) -> None:
+    room = shell.room
+    write_grader({"run_autograder": RUNS_THE_SUBMISSION})
+    script = "whoami; getent passwd | cut -d : -f 1,6\n"
+    hand_in(room, room.students[0], "main.sh", script + scoring(1))
+    run_grader(room)
+    assert Path("work/results/mia/1/stdout").read_text().split() == ["grader", "grader:/tmp"]
+
+
 def test_a_work_folder_serves_one_assignment(shell: Shell) -> None:
     room = shell.room
     write_grader({"run_autograder": RUNS_THE_SUBMISSION})
