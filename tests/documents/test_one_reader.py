@@ -14,6 +14,7 @@ import pytest
 
 from lms_desktop.client.tables.reader import read_sheets
 from lms_desktop.documents.office.conversion import convert_document
+from lms_desktop.documents.office.number_formats import simplify_number_formats
 from lms_desktop.documents.office.odf_html import odf_to_html
 from lms_desktop.documents.office.package import OfficePackage
 from lms_desktop.documents.office.reader import read_sections
@@ -240,7 +241,7 @@ SAMPLES = {
         "3 heart i valve ii vein 7 lung 8 skin Then 2 bone 1 hair",
     ),
     "legacy.html": ('<meta charset="windows-1251"><p>Вопрос 2'.encode("cp1251"), "Вопрос 2"),
-    "marks.xlsx": (xlsx_marks(), "85% 7.25"),
+    "marks.xlsx": (xlsx_marks(), "0042 85% 7.25"),
     "marks.ods": (ods_marks(), "6A Asha Rao 0042 85% 7.25 2026-09-04 TRUE"),
 }
 
@@ -252,6 +253,57 @@ def test_every_consumer_reads_the_same_numbers_and_labels(
 ) -> None:
     data, expected = SAMPLES[name]
     assert expected in words(consumer(name, data, tmp_path))
+
+
+def test_a_workbook_preview_shows_numbers_in_their_formats(tmp_path: Path) -> None:
+    cells = [
+        (42, "0000", "0042"),
+        (-42.5, "0000_ ;[Red]-0000", "-0043"),
+        (4.5, "00.00", "04.50"),
+        (42, '"S"0000', "S0042"),
+        (5551234567, r"\(000\)\ 000\-0000", "(555) 123-4567"),
+        (1234, "#,#00", "1,234"),
+        (12, "#,#00", "12"),
+        (1.6e-19, "0.00E+00", "1.60E-19"),
+        (6.02e23, '0.0E+00" /mol"', "6.0E+23 /mol"),
+        (1.6e-19, "General", "1.6E-19"),
+        (12, 'General" cm"', "12 cm"),
+        (0.3125, "# ??/16", "0.3125"),
+        (2.75, "# ?/?", "2 3/4"),
+        (-1234.5, "#,##0.00_);(#,##0.00)", "(1,234.50)"),
+        (46000, "d-mmm-yy", "9-Dec-25"),
+        ("text", "0000", "text"),
+    ]
+    book = openpyxl.Workbook()
+    book.active.column_dimensions["A"].width = 30
+    for row, (value, number_format, _shown) in enumerate(cells, 1):
+        book.active.cell(row, 1, value).number_format = number_format
+    output = io.BytesIO()
+    book.save(output)
+
+    text = preview("numbers.xlsx", output.getvalue(), tmp_path)
+
+    assert text.split() == " ".join(shown for _value, _format, shown in cells).split()
+
+
+def test_a_number_fits_its_column_in_a_workbook_preview(tmp_path: Path) -> None:
+    """office2pdf cuts off the start of a longer one, but leaves that in the PDF's text."""
+    book = openpyxl.Workbook()
+    book.active.append([218 / 3, 20260100124, 7, 218 / 3, 1 / 3e19])
+    book.active.column_dimensions.group("B", "C", outline_level=0)
+    book.active.column_dimensions["B"].width = 5
+    book.active.column_dimensions["D"].width = 13
+    output = io.BytesIO()
+    book.save(output)
+    package = OfficePackage(output.getvalue())
+
+    simplify_number_formats(package)
+
+    columns = openpyxl.load_workbook(io.BytesIO(package.to_bytes())).active.column_dimensions
+    assert columns["B"].width > len("20260100124")
+    assert columns["C"].width == 5
+    text = preview("numbers.xlsx", output.getvalue(), tmp_path)
+    assert text.split() == ["72.66667", "20260100124", "7", "72.666666667", "3.333E-20"]
 
 
 @pytest.mark.parametrize(

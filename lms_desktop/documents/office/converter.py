@@ -141,9 +141,9 @@ def _run_office2pdf(package: OfficePackage) -> bytes:
     if package.format == "docx":
         write_labels_as_text(package)
     elif package.format == "xlsx":
-        from lms_desktop.documents.office.spreadsheets import simplify_percentages
+        from lms_desktop.documents.office.number_formats import simplify_number_formats
 
-        simplify_percentages(package)
+        simplify_number_formats(package)
     options = office2pdf.ConvertOptions(
         font_paths=[resource("fonts", "DejaVuSans.ttf").parent],
         last_resort_font_family="DejaVu Sans",

@@ -119,6 +119,11 @@ def _read_number_formats(archive: zipfile.ZipFile) -> dict[int, str]:
         root = etree.fromstring(archive.read("xl/styles.xml"), parser)
     except (KeyError, etree.XMLSyntaxError):
         return {}
+    return number_formats(root)
+
+
+def number_formats(root: Element | None) -> dict[int, str]:
+    """Return the number format of each cell style in a workbook's style sheet."""
     if root is None:
         return {}
     codes = {str(number): code for number, code in BUILTIN_FORMATS.items()}
@@ -146,7 +151,7 @@ def _cell_text(value: Any, number_format: str) -> str:
         return str(value).upper()
     if type(value) not in (int, float):
         return "" if value is None else str(value).strip().removesuffix(" 00:00:00")
-    if _is_percentage(number_format):
+    if is_percentage(number_format):
         return f"{value * 100:.15g}%"  # 85% must not become 0.85 points.
     if value == int(value):
         width = len(number_format) if re.fullmatch("0+", number_format) else 0
@@ -154,16 +159,8 @@ def _cell_text(value: Any, number_format: str) -> str:
     return f"{value:.15g}"  # Excel's precision, which hides binary rounding errors
 
 
-def _is_percentage(number_format: str) -> bool:
+def is_percentage(number_format: str) -> bool:
     return "%" in re.sub(r'"[^"]*"|[\\_*].', "", number_format)
-
-
-def simplify_percentages(package: OfficePackage) -> None:
-    """Reduce percentage formats to their decimals, because office2pdf shows 85% as 0.9% under "0.0%_)"."""
-    for element in package.find_all("numFmt"):
-        if _is_percentage(code := element.get("formatCode", "")):
-            decimals = re.search(r"\.0+", code)
-            element.set("formatCode", f"0{decimals[0]}%" if decimals else "0%")
 
 
 def read_xls(data: bytes) -> list[Worksheet]:
