@@ -237,6 +237,68 @@ def test_text_that_was_taken_for_an_unclosed_tag_is_named(text: str, words: list
     assert first_question(moodle_xml(text, "yes", "no")).notes == (missing(*words),)
 
 
+@pytest.mark.parametrize("write", HTML_FORMATS)
+@pytest.mark.parametrize(
+    ("text", "tags"),
+    [
+        ("What does the <p> tag do?", ["<p>"]),
+        ("<p>What does the <p> tag do?</p>", ["<p>"]),
+        ("<br> is used for what?", ["<br>"]),
+        ("What is the use of <br>", ["<br>"]),
+        ("Which ends it: </p>, <td> or <br />?", ["</p>", "<td>", "<br />"]),
+        ("<p>What is <u>this</u> List<U> for?</p>", ["<U>"]),
+    ],
+)
+def test_a_tag_that_stands_for_a_word_is_named(write: Writer, text: str, tags: list[str]) -> None:
+    assert first_question(write(text, "yes", "no")).notes == (missing(*tags),)
+
+
+@pytest.mark.parametrize(
+    "html",
+    [
+        "Read this<br>and answer",
+        "Read this. <br> then answer",
+        "Read this <br> Then answer",
+        "<p>Read this <br></p>",
+        "<p>Read <b> this </b> now</p>",
+        "<p>What does <T> mean?</p>",
+    ],
+)
+def test_a_tag_that_lays_out_the_text_is_not_reported(html: str) -> None:
+    assert first_question(moodle_xml(html, "yes", "no")).notes == ()
+
+
+@pytest.mark.parametrize("write", [typed_text, word])
+def test_a_comment_in_a_program_keeps_its_sign(write: Writer) -> None:
+    result = first_question(write("What is printed?\n# print(1)\nprint(2)", "2", "1 2"))
+
+    assert shown(result.item)[0] == "What is printed? # print(1) print(2)"
+
+
+def word_field(*instruction: str) -> str:
+    texts = "".join(f"<w:r><w:instrText>{text}</w:instrText></w:r>" for text in instruction)
+    return f'<w:r><w:fldChar w:fldCharType="begin"/></w:r>{texts}<w:r><w:fldChar w:fldCharType="end"/></w:r>'
+
+
+@pytest.mark.parametrize(
+    ("field", "is_lost"),
+    [
+        (word_field(r"EQ \f(1,2)"), True),
+        (word_field(" e", "q", r"\r(", word_field("REF side"), ")"), True),
+        (word_field("SYMBOL 112"), True),
+        (r'<w:fldSimple w:instr=" eq \f(1,2)"/>', True),
+        (word_field("SEQ ", "eq ", r"\h"), False),
+    ],
+    ids=["fraction", "split and nested", "symbol", "simple field", "counter"],
+)
+def test_a_formula_in_a_word_field_is_reported(field: str, is_lost: bool) -> None:
+    lines = [word_run("1. Double ") + field, *map(word_run, ("A. this", "B. that", "Answer: B"))]
+
+    *_notes, result = read_questions(word_file(*(f"<w:p>{line}</w:p>" for line in lines)))
+
+    assert result.notes == (("A picture or formula could not be read.",) if is_lost else ())
+
+
 @pytest.mark.parametrize("formula", [r"{\color{red}2x}", r"{\bf 2x}"])
 def test_a_tex_switch_does_not_show_the_key(formula: str) -> None:
     item = first_question(typed_text("Which?", rf"\({formula}\)", r"\(3x\)")).item

@@ -4,6 +4,7 @@ Mammoth drops list numbers, equations and colours, and a test's answer key can d
 """
 
 import io
+import re
 import zipfile
 from collections.abc import Callable, Iterator
 from typing import Final
@@ -25,6 +26,8 @@ _OFF: Final = ("0", "false", "off", "none")
 _SWITCHES: Final = {"b": "b", "i": "i", "u": "u", "strike": "s"}
 _SCRIPTS: Final = {"superscript": "sup", "subscript": "sub"}
 _CHARACTERS: Final = {"tab": "\t", "ptab": "\t", "noBreakHyphen": "-"}
+_FORMULA_FIELD: Final = re.compile(r"\s*(?:EQ|SYMBOL)[\s\\]", re.IGNORECASE)
+"""Word draws these fields from their instructions, such as `EQ \\f(1,2)`, and stores no text for them."""
 
 
 def read_word(data: bytes, add_image: Callable[[bytes], str | None]) -> tuple[list[Block], list[str]]:
@@ -59,6 +62,7 @@ class _WordReader:
         self._add_image = add_image
         self._labels = word_labels(package)
         self._text_boxes: list[Element] = []
+        self._instructions: list[str] = []  # of the open fields, which can be nested
         self.notes: list[str] = []
 
     def blocks(self, parent: Element) -> Iterator[Block]:
@@ -98,6 +102,10 @@ class _WordReader:
                     yield Span("break")
                 case "oMath":
                     yield self._formula(element)
+                case "fldChar" | "instrText":
+                    yield from self._field_part(element)
+                case "fldSimple" if _FORMULA_FIELD.match(attribute(element, "instr")):
+                    yield self._unreadable_formula()
                 case "drawing" | "pict" | "object":
                     yield from self._drawing(element)
                 case _ if name in _CHARACTERS:
@@ -128,8 +136,20 @@ class _WordReader:
         try:
             return Span("mathml", equation_mathml(element))
         except UnsupportedFormulaError:
-            self.notes.append(_("Formulas that could not be read are marked [Formula]. Type them again."))
-            return Span("text", f"[{_('Formula')}]", is_placeholder=True)
+            return self._unreadable_formula()
+
+    def _field_part(self, element: Element) -> Iterator[Span]:
+        kind = attribute(element, "fldCharType")
+        if kind == "begin":
+            self._instructions.append("")
+        elif not kind and self._instructions:
+            self._instructions[-1] += element.text or ""
+        elif kind == "end" and self._instructions and _FORMULA_FIELD.match(self._instructions.pop()):
+            yield self._unreadable_formula()
+
+    def _unreadable_formula(self) -> Span:
+        self.notes.append(_("Formulas that could not be read are marked [Formula]. Type them again."))
+        return Span("text", f"[{_('Formula')}]", is_placeholder=True)
 
     def _drawing(self, element: Element) -> Iterator[Span]:
         if attribute(element.find("{*}rect"), "hr") or element.find("{*}control") is not None:

@@ -6,9 +6,9 @@ parser drops.
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
-from html import unescape
+from html import escape, unescape
 from itertools import chain, pairwise
 from typing import Any, Final
 
@@ -34,6 +34,9 @@ _TAG: Final = re.compile(rf"</?([a-z][\w:-]*+)(\s{ATTRIBUTES})?/?>", re.IGNORECA
 _BARE_WORD: Final = re.compile(r"\s+[\w.]++(?![-:]|\s*=)")
 _NEEDS_NO_END: Final = VOID_TAGS | {"body", "dd", "dt", "html", "li", "p", "tbody", "td", "th", "tr"}
 _WITHIN_WORDS: Final = frozenset({"a", "b", "code", "em", "font", "i", "s", "span", "strong", "u"})
+_TAG_AS_WORD: Final = re.compile(
+    r"(?:^|(?<=\w)|(?<=[\w,:] ))(?P<tag></?[a-zA-Z]\w*+ ?/?>)(?=[,.?:;)]| (?P<next>\w)|$)"
+)
 
 
 def check_missing_words(sources: Iterable[Iterable[str]], item: QuizItem) -> Iterator[str]:
@@ -44,20 +47,50 @@ def check_missing_words(sources: Iterable[Iterable[str]], item: QuizItem) -> Ite
             twice in one reading counts once, because formats repeat options and feedback.
     """
     expected: Counter[str] = Counter()
+    tags: list[str] = []
     for texts in sources:
         distinct = dict.fromkeys(" ".join(text.split()) for text in texts)
         expected |= Counter(chain.from_iterable(map(_words, distinct)))
-    missing = list(expected - _count_words(item))
+        tags += chain.from_iterable(map(_tags_used_as_words, distinct))
+    missing = list(expected - _count_words(item)) or _lost_tags(tags, item)
     if missing:
         listed = ", ".join(f"“{word[:40]}”" for word in missing[:_MAX_LISTED_WORDS])
         note = _("Words or numbers of the original are missing: {words}. Compare it with the original.")
         yield note.format(words=listed + "…" * (len(missing) > _MAX_LISTED_WORDS))
 
 
+def _tags_used_as_words(html: str) -> Iterator[str]:
+    """Yield the unpaired tags that stand within a sentence, as in "the <br> tag" or "a List<U> holds".
+
+    Only the author knows whether they are markup, so they are converted as markup, and reported.
+    """
+    html = _NOT_TEXT.sub(" ", html)
+    opened = Counter(re.findall(r"<(\w+)", html.lower()))
+    closed = Counter(re.findall(r"</(\w+)", html.lower()))
+    for match in _TAG_AS_WORD.finditer(html):
+        name = match["tag"].strip("</ >").lower()
+        starts_sentence = (match["next"] or "").isupper()
+        ends_line = name == "br" and html[: match.start()][-1:].isalnum()
+        if opened[name] != closed[name] and not starts_sentence and not ends_line:
+            yield match["tag"]
+
+
+def _lost_tags(tags: Sequence[str], item: QuizItem) -> list[str]:
+    """Return the tags that students do not see. The converter keeps one that names no element."""
+    if not tags:
+        return []
+    shown = "".join(map(item_html, _texts(item)))
+    return [tag for tag in dict.fromkeys(tags) if escape(tag) not in shown]
+
+
+def _texts(item: QuizItem) -> Iterator[str]:
+    return _strings(to_builtins(replace(item, name="", category="", images=())))
+
+
 def _count_words(item: QuizItem) -> Counter[str]:
     # A true/false question stores no options, and the app supplies these two.
     counts = Counter(["true", "false"] if isinstance(item.body, TrueFalse) else [])
-    for text in _strings(to_builtins(replace(item, name="", category="", images=()))):
+    for text in _texts(item):
         words = _words(item_html(text))
         # A style can raise part of a number, which the result then writes as a separate element.
         rejoined = Counter(map("".join, pairwise(words)))

@@ -223,7 +223,7 @@ def convert_typed_test(source: TypedSource) -> Iterator[ConvertedItem]:
 
 def _text_part(segment: Segment, *, is_included: bool = False) -> TypedPart:
     lines = [row.line for row in segment.rows]
-    source = to_html([line.with_colours_as_bold() for line in lines])
+    source = to_html([line.with_comment_sign().with_colours_as_bold() for line in lines])
     title = " ".join(" ".join(line.text for line in lines[:2]).replace(OBJECT, "…").split())[:120]
     kind: PartKind = "answer_list" if isinstance(segment, AnswerListSegment) else "unused"
     text = to_markdown(lines) if type(segment) is Segment else ""

@@ -127,7 +127,7 @@ def label_line(line: TypedLine) -> LabelledLine:
     if _RULE.fullmatch(line.text):
         return LabelledLine(line, LineKind.RULE)
     return LabelledLine(
-        line, LineKind.HEADING if line.is_heading or _SECTION.match(line.text) else LineKind.TEXT
+        line, LineKind.HEADING if line.heading_level or _SECTION.match(line.text) else LineKind.TEXT
     )
 
 

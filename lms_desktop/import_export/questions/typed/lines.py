@@ -49,6 +49,7 @@ class TypedLine:
         number: Its line number in the text, from 1.
         text: Without markup. A picture, formula or block is one `OBJECT`.
         styles: For each character, the span that it is part of.
+        heading_level: How many `#` signs were removed from its start.
         block: The code or table that the line stands for.
     """
 
@@ -56,7 +57,7 @@ class TypedLine:
     text: str
     styles: tuple[Span, ...]
     follows_gap: bool = False
-    is_heading: bool = False
+    heading_level: int = 0
     block: Block | None = None
 
     @property
@@ -68,6 +69,12 @@ class TypedLine:
         return replace(
             self, text=self.text[start:end], styles=self.styles[start:end], follows_gap=follows_gap
         )
+
+    def with_comment_sign(self) -> Self:
+        """Restore a single `#`. Within a question it starts a comment in a program, not a heading."""
+        if self.heading_level != 1:
+            return self
+        return replace(self, text=f"# {self.text}", styles=(Span("text"), Span("text"), *self.styles))
 
     def with_colours_as_bold(self) -> Self:
         styles = (
@@ -136,14 +143,15 @@ def _read_block(sources: Sequence[str], index: int) -> tuple[TypedLine, int] | N
 def _read_line(source: str, number: int) -> TypedLine:
     if _DISCLOSURE.match(source):  # Markdown's way to fold an answer away
         source = re.sub(r"</?\w+>", " ", source)
-    heading = re.match(r"#{1,6} +", source)
+    heading = re.match(r"(#{1,6}) +", source)
     text = ""
     styles: list[Span] = []
     for span in _read_spans(source[heading.end() :] if heading else source, frozenset()):
         characters = span.text if span.kind == "text" else OBJECT
         text += characters
         styles += [span] * len(characters)
-    return TypedLine(number, text, tuple(styles), is_heading=bool(heading)).cut(0, len(text.rstrip()))
+    level = len(heading[1]) if heading else 0
+    return TypedLine(number, text, tuple(styles), heading_level=level).cut(0, len(text.rstrip()))
 
 
 def _read_spans(source: str, marks: frozenset[str]) -> Iterator[Span]:

@@ -99,7 +99,7 @@ def _write(blocks: Iterable[Block]) -> Iterator[str]:
             case "p":
                 yield from write_spans(block.spans).split("\n")
             case _ if block.spans:
-                yield from f"# {write_spans(block.spans)}".split("\n")
+                yield from f"## {write_spans(block.spans)}".split("\n")
             case _:
                 yield from _write(block.children)
 
@@ -119,7 +119,7 @@ def _write_list(block: Block) -> Iterator[str]:
         label = "•" if block.tag == "ul" else f"{list_marker(attributes.get('type', ''), number)}."
         lines = list(_write(item.children))
         has_text = lines and item.children[0].tag not in ("pre", "table", "ol", "ul")
-        yield f"{label} {lines.pop(0).removeprefix('# ')}" if has_text else label
+        yield f"{label} {lines.pop(0).removeprefix('## ')}" if has_text else label
         yield from (f"  {line}" for line in lines)
 
 

@@ -219,7 +219,7 @@ class _Segmenter:
             question.options = _unlettered_options(stem)
             stem = stem[: len(stem) - sum(len(option.lines) for option in question.options)]
         first = stem[0].line if question.number is None else stem[0].content
-        others = (row.line for row in stem[1:] if row.kind is not LineKind.RULE)
+        others = (row.line.with_comment_sign() for row in stem[1:] if row.kind is not LineKind.RULE)
         question.stem = [without_caption(line) for line in (first, *others)]
         question.rows = list(self._rows[start : self._index])
         question.is_split_uncertain = bool(question.options) and _may_hold_question(stem)
