@@ -30,7 +30,7 @@ from lms_desktop.tutor.ingest.chunking import chunk_document
 from lms_desktop.tutor.ingest.extraction import TextCache, extract_text
 from tests.documents import office_files as files
 from tests.documents.office_files import SECRET
-from tests.support.files.typed_tests import list_item, word_run, word_test
+from tests.support.files.typed_tests import list_item, word_file, word_run, word_test
 
 XLS = Path(__file__).with_name("marks.xls").read_bytes()
 """The cells of `xlsx_marks`, and a hidden sheet. Written with xlwt."""
@@ -304,6 +304,35 @@ def test_a_number_fits_its_column_in_a_workbook_preview(tmp_path: Path) -> None:
     assert columns["C"].width == 5
     text = preview("numbers.xlsx", output.getvalue(), tmp_path)
     assert text.split() == ["72.66667", "20260100124", "7", "72.666666667", "3.333E-20"]
+
+
+@pytest.mark.parametrize("consumer", [tutor, importer])
+@pytest.mark.parametrize(
+    ("line", "exponent", "expected"),
+    [
+        ("0", "7", "3 x 10^8 m"),
+        ("0", "3pt", "3 x 10^8 m"),
+        ("0", "1", "3 x 108 m"),
+        ("6", "6", "3 x 108 m"),
+        ("-6", "0", "3 x 108 m"),
+    ],
+    ids=["raised", "with a unit", "nudged", "whole line raised", "rest of the line lowered"],
+)
+def test_text_that_word_raises_above_its_line_is_a_power(
+    consumer: Callable[[str, bytes, Path], str], line: str, exponent: str, expected: str, tmp_path: Path
+) -> None:
+    def run(text: str, position: str) -> str:
+        return word_run(text, f'<w:position w:val="{position}"/>')
+
+    data = word_file(f"<w:p>{run('3 x 10', line)}{run('8', exponent)}{run(' m', line)}</w:p>")
+    assert words(consumer("light.docx", data, tmp_path)) == expected
+
+
+def test_a_double_strikethrough_is_imported_like_a_single_one(tmp_path: Path) -> None:
+    def read(mark: str) -> str:
+        return importer("a.docx", word_file(f"<w:p>{word_run('not', mark)}</w:p>"), tmp_path)
+
+    assert read("<w:dstrike/>") == read("<w:strike/>") != read("")
 
 
 @pytest.mark.parametrize(

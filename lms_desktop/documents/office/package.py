@@ -26,6 +26,10 @@ _TRUE: Final = ("1", "true", "on")
 _FALSE: Final = ("0", "false", "off")
 _EXTERNAL_TARGET: Final = re.compile(r"[\w+.-]+:|[/\\]|.*\.\.[/\\]")
 _MAX_STYLE_DEPTH: Final = 20
+_SCRIPT_LEVELS: Final = {"superscript": 1, "subscript": -1}
+_POINTS_PER_UNIT: Final = {"": 0.5, "pt": 1, "pc": 12, "pi": 12, "in": 72, "cm": 72 / 2.54, "mm": 72 / 25.4}
+_POSITION: Final = re.compile(rf"(?P<number>-?\d+(?:\.\d+)?)(?P<unit>{'|'.join(_POINTS_PER_UNIT)})")
+_MIN_SCRIPT_SHIFT_PT: Final = 2  # A smaller shift only aligns different fonts.
 _FORMATS: Final = {"document": "docx", "presentation": "pptx", "workbook": "xlsx"}
 _ODF_FORMATS: Final = {"text": "odt", "presentation": "odp", "spreadsheet": "ods"}
 
@@ -163,6 +167,27 @@ class OfficePackage:
         styles = (style for reference in references for style in self.styles(attribute(reference, "val")))
         matches = (owner.find("{*}rPr/{*}" + name) for owner in (run, *styles))
         return next((match for match in matches if match is not None), None)
+
+    def run_level(self, run: Element) -> int:
+        """Return 1 if a Word run is a superscript, -1 if it is a subscript, and otherwise 0.
+
+        Authors and PDF converters also write powers with Word's Position setting (ECMA-376, 17.3.2.24).
+        Converters shift whole lines with it too, so it is compared with that of the first run beside it.
+        """
+        if level := _SCRIPT_LEVELS.get(attribute(self.run_property(run, "vertAlign"), "val").lower()):
+            return level
+        position = self._run_position(run)
+        if not position:
+            return 0
+        shift = position - self._run_position(run.getparent().find("{*}r"))
+        if abs(shift) < _MIN_SCRIPT_SHIFT_PT:
+            return 0
+        return 1 if shift > 0 else -1
+
+    def _run_position(self, run: Element) -> float:
+        """Return how many points a run is raised. A number without a unit is in half-points."""
+        match = _POSITION.fullmatch(attribute(self.run_property(run, "position"), "val"))
+        return float(match["number"]) * _POINTS_PER_UNIT[match["unit"]] if match else 0
 
     def odf_property(self, element: Element, name: str) -> str:
         """Return a formatting property from an OpenDocument element's style, or ""."""

@@ -219,11 +219,11 @@ class _Reader:
             return inherited
         elif package.format == "docx":
             font = attribute(package.run_property(element, "rFonts"), "ascii")
-            position = attribute(package.run_property(element, "vertAlign"), "val")
+            return _Run("", font or inherited.font, package.run_level(element))
         else:
             font = attribute(element.find("{*}rPr/{*}latin"), "typeface")
             position = attribute(element.find("{*}rPr"), "baseline")
-        level = -1 if position.startswith(("sub", "-")) else int(not position.startswith(("0", "baseline")))
+        level = -1 if position.startswith(("sub", "-")) else int(not position.startswith("0"))
         return _Run("", font or inherited.font, level if position else inherited.level)
 
     def _list_marker(self, paragraph: Element, *, has_text: bool) -> str:

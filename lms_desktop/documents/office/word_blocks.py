@@ -23,8 +23,8 @@ from lms_desktop.text.word_equations import equation_mathml
 
 _EMU_PER_PIXEL: Final = 9_525
 _OFF: Final = ("0", "false", "off", "none")
-_SWITCHES: Final = {"b": "b", "i": "i", "u": "u", "strike": "s"}
-_SCRIPTS: Final = {"superscript": "sup", "subscript": "sub"}
+_SWITCHES: Final = {"b": "b", "i": "i", "u": "u", "strike": "s", "dstrike": "s"}
+_SCRIPTS: Final = {1: "sup", -1: "sub"}
 _CHARACTERS: Final = {"tab": "\t", "ptab": "\t", "noBreakHyphen": "-"}
 _FORMULA_FIELD: Final = re.compile(r"\s*(?:EQ|SYMBOL)[\s\\]", re.IGNORECASE)
 """Word draws these fields from their instructions, such as `EQ \\f(1,2)`, and stores no text for them."""
@@ -126,7 +126,7 @@ class _WordReader:
             return "none" if element is None else attribute(element, key).lower()
 
         marks = {mark for name, mark in _SWITCHES.items() if setting(name) not in _OFF}
-        if script := _SCRIPTS.get(setting("vertAlign")):
+        if script := _SCRIPTS.get(self._package.run_level(run)):
             marks.add(script)
         if setting("highlight") not in ("none", "white"):
             marks.add("mark")
