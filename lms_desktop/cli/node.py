@@ -59,7 +59,7 @@ def parse_options(arguments: Sequence[str]) -> NodeOptions:
     parser.add_argument(
         "--discard-work",
         action="store_true",
-        help="with --reset-identity, also delete work that has not been synced",
+        help="with --reset-identity, also delete unsynced work or a storage computer's files",
     )
     parser.add_argument(
         "--discovery",

@@ -16,13 +16,15 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final
 
-from lms_desktop.config import Seed
+from lms_desktop.config import PROVISIONING_FILE, Seed
 from lms_desktop.errors import translatable
 from lms_desktop.node import upgrade
 from lms_desktop.node.errors import NodeError, PeerError
 from lms_desktop.node.ledger.ledger import Ledger
-from lms_desktop.node.machine.data_dir import clear_data_dir, unique_timestamped_path
+from lms_desktop.node.machine.data_dir import LOCK_FILE, clear_data_dir, unique_timestamped_path
+from lms_desktop.node.machine.identity import KEY_FILE
 from lms_desktop.node.membership.join import CONNECT_TIMEOUT_S, HANDSHAKE_TIMEOUT_S
+from lms_desktop.node.outbox import outbox_db
 from lms_desktop.node.recovery.archive import UNUSED_IMAGE_PREFIX
 from lms_desktop.node.storage import database, migrations
 from lms_desktop.node.storage.log_storage import LEDGER_FILE, LogStorage, disk_full_error
@@ -34,10 +36,12 @@ from lms_desktop.protocol.consensus import HardState, Position
 from lms_desktop.protocol.peers import GetLogEntry
 from lms_desktop.school.machines.machines import storage_node_ids
 from lms_desktop.system import filesystem
+from lms_desktop.system.logs import LOG_FOLDER
 from lms_desktop.wire import InvalidDataError
 
 IMAGE_FOLDER: Final = "image"
 ACCEPTED_FILE: Final = "accepted"
+_STAGING_FOLDER: Final = f"{IMAGE_FOLDER}.new"
 _RECORDS: Final = (LEDGER_FILE, f"{LEDGER_FILE}-wal", SEGMENTS_DIR)
 _log = logging.getLogger(__name__)
 
@@ -53,16 +57,15 @@ def keep(folder: Path) -> None:
         NodeError: There are no records to keep. Nothing is deleted.
     """
     image = folder / IMAGE_FOLDER
+    staging = folder / _STAGING_FOLDER
     if _has_whole_log(folder):
         # The keys go first, so that a power cut cannot leave a voter that has lost part of its log.
         clear_data_dir(folder, _RECORDS)
-        staging = folder / f"{IMAGE_FOLDER}.new"
         staging.mkdir()
-        for name in _RECORDS:
-            if (folder / name).exists():
-                filesystem.replace(folder / name, staging / name)
-        filesystem.fsync_directory(staging)
-        filesystem.replace(staging, image)
+        _move_to_image(folder)
+    elif (staging / LEDGER_FILE).exists():  # The last attempt was interrupted.
+        clear_data_dir(folder, (*_RECORDS, _STAGING_FOLDER))
+        _move_to_image(folder)
     elif (image / LEDGER_FILE).exists():
         filesystem.remove(image / ACCEPTED_FILE, missing_ok=True)
         clear_data_dir(folder, (IMAGE_FOLDER,))
@@ -78,10 +81,54 @@ def keep(folder: Path) -> None:
     filesystem.fsync_directory(folder)
 
 
+def _move_to_image(folder: Path) -> None:
+    staging = folder / _STAGING_FOLDER
+    for name in _RECORDS:
+        if (folder / name).exists():
+            filesystem.replace(folder / name, staging / name)
+    filesystem.fsync_directory(staging)
+    filesystem.replace(staging, folder / IMAGE_FOLDER)
+
+
+def discard_if_interrupted(folder: Path) -> None:
+    """Delete the records that an interrupted `keep` has left, because no erasure would reach them."""
+    staging = folder / _STAGING_FOLDER
+    if not staging.exists():
+        return
+    if not (folder / LEDGER_FILE).exists():  # The other records belong to the ledger that was moved.
+        filesystem.remove(folder / f"{LEDGER_FILE}-wal", missing_ok=True)
+        if (folder / SEGMENTS_DIR).exists():
+            filesystem.remove_folder(folder / SEGMENTS_DIR)
+        filesystem.fsync_directory(folder)
+    filesystem.remove_folder(staging)
+    _log.warning("deleted the records of an unfinished disk image")
+
+
+def require_data_dir(folder: Path) -> None:
+    """Raise `NodeError` if a folder is missing, or has files but none that shows it to be a node's."""
+    signs = (
+        folder / LOCK_FILE,
+        folder / KEY_FILE,
+        folder / LEDGER_FILE,
+        folder / outbox_db.FILE_NAME,
+        folder / IMAGE_FOLDER / LEDGER_FILE,
+        folder / _STAGING_FOLDER / LEDGER_FILE,
+    )
+    if any(path.exists() for path in signs):
+        return
+    from_installer = (PROVISIONING_FILE, LOG_FOLDER)
+    if not folder.is_dir() or any(path.name not in from_installer for path in folder.iterdir()):
+        raise NodeError(
+            translatable("This is not a data folder of LMS Desktop, so nothing was deleted"),
+            location=str(folder),
+            hint=translatable("Check the folder's name (--data DIR)."),
+        )
+
+
 def require_workstation(folder: Path) -> None:
     """Raise `NodeError` if a stopped node is a storage node.
 
-    `keep` deletes its files and its vote. Its records are then only a cache, which cannot restore a school.
+    A reset deletes its files and its vote. Kept records are only a cache, and cannot restore a school.
     """
     cluster = load_cluster_info(folder)
     if cluster is None or not _has_whole_log(folder):
@@ -92,7 +139,10 @@ def require_workstation(folder: Path) -> None:
         raise NodeError(
             translatable("This is a storage computer, and its copy of the school's files would be deleted"),
             location=str(folder),
-            hint=translatable("Take the image from a workstation, or stop using this one for storage first."),
+            hint=translatable(
+                "Take the image from a workstation, or stop using this one for storage first. To delete the "
+                "copy anyway, use --discard-work."
+            ),
         )
 
 

@@ -167,6 +167,7 @@ class Node:
 
         clear_startup_status(self._folder)
         try:
+            image_records.discard_if_interrupted(self._folder)
             image_records.install_if_accepted(self._folder)
             await asyncio.to_thread(read_ahead, self._folder / LEDGER_FILE)
             if upgrade.check_versions(self._folder):

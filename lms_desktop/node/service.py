@@ -57,12 +57,12 @@ def run(options: NodeOptions) -> int:
             if not options.data.exists():  # a new clone, or a wiped volume
                 create_data_dir(options.data)
         reject_unpublished_folder(options.data)
-        options.data.mkdir(mode=0o755, parents=True, exist_ok=True)
         if options.reset_identity:
             _reset(options)
             kept = "kept" if options.keep_records else "deleted"
             print(f"This computer's keys were deleted, and its copy of the school's records was {kept}.")
             return 0
+        options.data.mkdir(mode=0o755, parents=True, exist_ok=True)
         adjust_ballast(options.data)
         configure_logging(options.data, NODE_LOG)
         restrict_permissions(options.data)
@@ -96,7 +96,8 @@ async def _mark_ledger_if_damaged(data: Path, error: Exception) -> bool:
 
 
 def _reset(options: NodeOptions) -> None:
-    """Empty the data directory. Raises `NodeError` if it is in use or has unsynced work."""
+    """Empty the data directory. Raises `NodeError` if it is in use, or if work could be lost."""
+    image_records.require_data_dir(options.data)  # before the lock file makes it look like one
     DataDirectory.open(options.data).close()
     unsynced = 0 if options.discard_work else count_unsynced_work(options.data)
     if unsynced:
@@ -108,9 +109,9 @@ def _reset(options: NodeOptions) -> None:
                 "the school, add it again first. To delete the work anyway, use --discard-work."
             ),
         )
+    if not options.discard_work:
+        image_records.require_workstation(options.data)
     if options.keep_records:
-        if not options.discard_work:
-            image_records.require_workstation(options.data)
         image_records.keep(options.data)
     else:
         clear_data_dir(options.data)

@@ -3,8 +3,10 @@
 import json
 import shutil
 import sqlite3
-from collections.abc import Iterator
+import subprocess
+from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
+from functools import partial
 from itertools import count
 from pathlib import Path
 
@@ -18,14 +20,17 @@ from lms_desktop.node.image_records import ACCEPTED_FILE, IMAGE_FOLDER
 from lms_desktop.node.machine.identity import KEY_FILE
 from lms_desktop.node.recovery.archive import list_set_aside
 from lms_desktop.node.storage.log_storage import LEDGER_FILE
+from lms_desktop.node.storage.segment_files import SEGMENTS_DIR
 from lms_desktop.protocol.local import GetIdentity
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.people.people import list_people
 from lms_desktop.system import filesystem
 from lms_desktop.system.logs import LOG_FOLDER, NODE_LOG
+from lms_desktop.system.subprocesses import subprocess_command
 from tests.node.processes import NodeProcess, ProcessCluster, process_cluster
 from tests.support.polling import until
 from tests.support.recovery.backups import lose_sector
+from tests.support.timeouts import WAIT_S
 
 
 @pytest.fixture
@@ -195,8 +200,9 @@ def test_computer_with_an_image_can_create_a_school(school: ProcessCluster, tmp_
         assert_set_aside(founder, "set aside the records")
 
 
-def test_storage_computer_is_not_emptied_for_an_image(school: ProcessCluster, tmp_path: Path) -> None:
-    options = ["--reset-identity", "--keep-records", "--data"]
+@pytest.mark.parametrize("keep", [["--keep-records"], []], ids=["with records", "without"])
+def test_storage_computer_is_not_emptied_for_an_image(school: ProcessCluster, keep: list[str]) -> None:
+    options = ["--reset-identity", *keep, "--data"]
     (storage,) = school.machines
     workstation = school.add("W")
     (workstation.data / PROVISIONING_FILE).write_bytes(school.provisioning(storage))
@@ -220,6 +226,77 @@ def test_keeping_records_that_do_not_exist_deletes_nothing(tmp_path: Path) -> No
     assert (tmp_path / KEY_FILE).exists()
     with pytest.raises(SystemExit):
         parse_options(["--keep-records"])
+
+
+@pytest.mark.parametrize("name", ["thesis.txt", "image/photo.png", "lms-desktop/machine.key"])
+def test_folder_that_is_not_a_data_folder_is_not_emptied(tmp_path: Path, name: str) -> None:
+    file = tmp_path / name
+    file.parent.mkdir(exist_ok=True)
+    file.touch()
+    for _ in range(2):  # The first attempt must not make it look like one.
+        with pytest.raises(NodeError, match="not a data folder"):
+            reset(tmp_path)
+    assert file.exists()
+
+
+def test_mistyped_folder_is_not_reported_as_reset(tmp_path: Path) -> None:
+    typo = tmp_path / "typo"
+    command = subprocess_command("node", "--reset-identity", "--data", str(typo))
+    process = subprocess.run(command, capture_output=True, text=True, timeout=WAIT_S)
+    assert "not a data folder" in process.stderr
+    assert process.returncode == 1
+    assert not typo.exists()
+
+
+def reset_until_power_cut(data: Path, steps: int, *options: str) -> bool:
+    """Reset a folder, but stop after renaming or deleting `steps` files. Return whether it finished."""
+    counter = count()
+
+    def unless_cut(operation: Callable[..., None], *arguments: object, **keywords: object) -> None:
+        if next(counter) >= steps:
+            raise InterruptedError
+        operation(*arguments, **keywords)
+
+    with pytest.MonkeyPatch.context() as patch, suppress(InterruptedError):
+        for name in ("replace", "remove", "remove_folder"):
+            patch.setattr(filesystem, name, partial(unless_cut, getattr(filesystem, name)))
+        reset(data, *options)
+        return True
+    return False
+
+
+@pytest.mark.parametrize("keep", [["--keep-records"], []], ids=["with records", "without"])
+def test_interrupted_reset_can_be_repeated(school: ProcessCluster, tmp_path: Path, keep: list[str]) -> None:
+    original = copy_data(school.machines[0], tmp_path / "original")
+    (original / SEGMENTS_DIR).mkdir(exist_ok=True)
+    for steps in count():
+        folder = shutil.copytree(original, tmp_path / str(steps))
+        is_finished = reset_until_power_cut(folder, steps, *keep)
+        reset(folder, *keep)
+        assert [path.name for path in folder.iterdir()] == ([IMAGE_FOLDER] if keep else [])
+        if keep:
+            assert image_records._has_whole_log(folder / IMAGE_FOLDER)
+            assert (folder / IMAGE_FOLDER / SEGMENTS_DIR).exists()
+        if is_finished:
+            break
+
+
+def test_records_of_an_interrupted_reset_are_deleted_by_the_next_boot(
+    school: ProcessCluster, tmp_path: Path
+) -> None:
+    original = copy_data(school.machines[0], tmp_path / "original")
+    (original / SEGMENTS_DIR).mkdir(exist_ok=True)
+    (original / SEGMENTS_DIR / "leftover").touch()
+    for steps in count():
+        folder = shutil.copytree(original, tmp_path / str(steps))
+        assert not reset_until_power_cut(folder, steps, "--keep-records")
+        if not (folder / LEDGER_FILE).exists():
+            break
+
+    clone = join_clone(school, folder)
+
+    assert list(clone.data.rglob(LEDGER_FILE)) == [clone.data / LEDGER_FILE]
+    assert not list(clone.data.rglob("leftover"))
 
 
 def test_interrupted_installation_is_finished_by_the_next_boot(

@@ -117,7 +117,7 @@ def test_provisioning_file_is_used_once_and_deleted(
         number = joiner.number
         joiner.stop()
 
-        process = run("node", "--data", str(joiner.data), "--reset-identity")
+        process = run("node", "--data", str(joiner.data), "--reset-identity", "--discard-work")
         assert process.communicate(timeout=WAIT_S)[1] == ""
         assert "keys were deleted" in capfd.readouterr().out
         assert process.returncode == 0

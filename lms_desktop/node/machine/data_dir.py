@@ -124,7 +124,8 @@ def restrict_permissions(path: Path) -> None:
 
 def clear_data_dir(path: Path, kept: Collection[str] = ()) -> None:
     """Delete everything in a stopped node's data directory except the provisioning file and `kept`."""
-    for child in path.iterdir():
+    # The lock file goes last, so that what a power cut leaves is still recognised as a data directory.
+    for child in sorted(path.iterdir(), key=lambda child: child.name == LOCK_FILE):
         if child.name == PROVISIONING_FILE or child.name in kept:
             continue
         if child.is_dir() and not child.is_symlink():
