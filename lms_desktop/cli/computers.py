@@ -205,11 +205,10 @@ async def _remove(session: Session, options: argparse.Namespace) -> CommandRepor
         if not options.dry_run:
             await commit(session, await machines.remove_machine(session, machine=target.machine))
         lines.append(message.format(name=f"{target.name} ({ID_PREFIX}{target.machine})"))
-        if warning := overview.gateway_warning(target):
-            lines.append(warning)
     removed = [{"id": row.machine, "name": row.name} for row in targets]
-    result = {"changed": bool(removed), "removed": removed}
-    return CommandReport(result, lines or [_("Nothing needed to be changed.")])
+    warnings = overview.loss_warnings(targets)
+    result = {"changed": bool(removed), "removed": removed, "warnings": warnings}
+    return CommandReport(result, [*lines, *warnings] or [_("Nothing needed to be changed.")])
 
 
 def _choose_targets(overview: MachinesOverview, options: argparse.Namespace) -> list[MachineInfo]:
@@ -233,7 +232,7 @@ def _require_safe_removal(overview: MachinesOverview, computer: str, *, is_force
     if is_forced:
         return
     hint = _("To remove it anyway, add --force.")
-    has_data = all(row.machine != member.machine for row in overview.old_entries)
+    has_data = not overview.is_old_entry(member)
     if has_data and member.unsynced:
         raise InvalidInputError(machines.format_removal_warning(member), hint=hint)
     if member.online:

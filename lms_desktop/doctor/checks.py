@@ -27,7 +27,7 @@ from lms_desktop.node.machine.identity import has_unpublished_key
 from lms_desktop.protocol.local import MachineInfo
 from lms_desktop.protocol.startup import read_startup_status
 from lms_desktop.school.home_access.settings import get_access_settings
-from lms_desktop.school.machines.machines import MachineRow
+from lms_desktop.school.machines.machines import MachineRow, list_replaced_machines
 from lms_desktop.system import cpu_check
 from lms_desktop.system.platform_hints import START_SERVICE
 
@@ -54,7 +54,10 @@ async def _run_checks(data_dir: Path, name: str) -> list[Finding]:
         snapshot = await node_checks.fetch_snapshot(link)
         if name:
             online = {machine.machine for machine in snapshot.machines if machine.online}
-            return diagnose_peer(name, snapshot.machines, online, snapshot.info.machine)
+            replaced = await link.query(list_replaced_machines) if snapshot.machines else []
+            old_ids = {row.machine for row in replaced} - online
+            machines = [machine for machine in snapshot.machines if machine.machine not in old_ids]
+            return diagnose_peer(name, machines, online, snapshot.info.machine)
         connectivity = await node_checks.check_connectivity(link, snapshot) if snapshot.machines else []
         return [
             *check_data_folder(data_dir),
@@ -144,7 +147,7 @@ def diagnose_peer(
     """Check the membership and ports of the machines called `name`.
 
     Args:
-        machines: All machines in the ledger.
+        machines: The machines in the ledger, including removed ones.
         online: IDs of the machines that the local node is in contact with, or None if it is not running.
         local_id: The ID of this machine.
     """
@@ -163,6 +166,8 @@ def diagnose_peer(
                 else _("Use a provisioning file to add it to the school."),
             )
         ]
+    # A computer that has joined again also has removed entries, which say nothing about it.
+    matches = [machine for machine in matches if machine.active] or matches[-1:]
     findings = []
     if len(matches) > 1:
         text = ngettext(

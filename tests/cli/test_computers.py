@@ -93,8 +93,9 @@ def test_a_dead_storage_computer_is_reported_and_replaced(
     assert 'lms_desktop_errors{area="quorum"} 0' in lines
 
     assert shell.run_without_writes("computers remove c --dry-run")["changed"]
-    assert shell.run("computers remove c") == {"changed": True, "removed": [{"id": old_id, "name": "C"}]}
-    assert shell.run_without_writes("computers remove C") == {"changed": False, "removed": []}
+    removed = [{"id": old_id, "name": "C"}]
+    assert shell.run("computers remove c") == {"changed": True, "removed": removed, "warnings": []}
+    assert shell.run_without_writes("computers remove C") == {"changed": False, "removed": [], "warnings": []}
     shell.run("computers set C --storage on", status=3)
     with new_computer(shell, "new", "C") as successor:
         new_id = join(shell, successor)
@@ -212,6 +213,47 @@ def test_old_entries_go_in_one_step(shell: Shell) -> None:
     shell.run("computers set A --name pc")
     assert f"id:{ids[2]}" in shell.run("computers remove PC", status=3)["error"]["message"]
     assert shell.run(f"computers remove id:{ids[2]}")["changed"]
+
+
+def test_removing_a_gpu_host_or_its_old_entry_warns(shell: Shell, capsys: pytest.CaptureFixture[str]) -> None:
+    first = shell.room.school.nodes[0]
+    first.command = (*first.command, "--laptop", "on")  # not storage computers
+    with new_computer(shell, "first", "PC") as node:
+        join(shell, node)
+        shell.run("computers set PC --gpu-host on")
+        result = shell.run("computers remove PC --force --dry-run")
+        assert result["warnings"] == ["PC is a GPU host. Its tutor will stop."]
+    with new_computer(shell, "second", "PC") as node:
+        join(shell, node)
+    until(lambda: offline(shell) == ["PC"] * 2)
+
+    assert main(["computers", "remove", "--replaced", "--dry-run", "--credentials", "admin"]) == 0
+    assert "These were GPU hosts, but their new entries are not: PC." in capsys.readouterr().out
+    shell.run("computers set PC --gpu-host on")
+    assert shell.run("computers remove --replaced")["warnings"] == []
+
+
+def test_doctor_checks_a_reimaged_computer_and_not_its_old_entry(
+    shell: Shell, capsys: pytest.CaptureFixture[str]
+) -> None:
+    first = shell.room.school.nodes[0]
+    first.command = (*first.command, "--laptop", "on")  # not storage computers
+
+    def diagnose() -> list[str]:
+        main(["doctor", "PC", "--json", "--data", str(first.data)])
+        findings = json.loads(capsys.readouterr().out)["findings"]
+        return [row["what"] for row in findings if row["area"] == "machine"]
+
+    with new_computer(shell, "first", "PC") as node:
+        join(shell, node)
+    with new_computer(shell, "second", "PC") as node:
+        expected = [f"PC is registered as computer {join(shell, node)} at 127.0.0.1."]
+        until(lambda: [row["online"] for row in listed(shell) if row["replaced"]] == [False])
+        assert diagnose() == expected
+        shell.run("computers remove --replaced")
+        assert diagnose() == expected
+    shell.run("computers remove PC --force")
+    assert diagnose() == ["PC was removed from the school."]
 
 
 def test_a_provisioning_file_is_kept_while_it_does_what_was_asked(shell: Shell) -> None:

@@ -13,6 +13,7 @@ from lms_desktop.client.files import printouts
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.machines.lab_health import (
+    MAX_NAMES_IN_FINDING,
     VOTER_ROLES,
     Lab,
     LabArea,
@@ -157,6 +158,41 @@ class MachinesOverview:
             name=machine.name
         )
 
+    def is_old_entry(self, machine: MachineInfo) -> bool:
+        return any(row.machine == machine.machine for row in self.old_entries)
+
+    def loss_warnings(self, leaving: Sequence[MachineInfo]) -> list[str]:
+        """Return the roles that end when these machines are removed, and any work that old entries lost.
+
+        Unsynced work is known only while a computer that heard the old entry's last report keeps running.
+        """
+        old = [row for row in leaving if self.is_old_entry(row)]
+        successors = [row for row in self.members if not self.is_old_entry(row) and row not in leaving]
+        storage_names = {row.name for row in successors if row.storage_node}
+        gpu_host_names = {row.name for row in successors if row.gpu_host}
+        warnings = [
+            _warn_about(
+                [row for row in old if row.unsynced],
+                _(
+                    "These computers had unsynced work before they joined again: {names}. Ask their users to "
+                    "check that their latest work is listed."
+                ),
+            ),
+            _warn_about(
+                [row for row in old if row.storage_node and row.name not in storage_names],
+                _("These were storage computers, but their new entries are not: {names}."),
+            ),
+            _warn_about(
+                [row for row in old if row.gpu_host and row.name not in gpu_host_names],
+                _("These were GPU hosts, but their new entries are not: {names}."),
+            ),
+        ]
+        for row in leaving:
+            if row.gpu_host and row not in old:
+                warnings.append(_("{name} is a GPU host. Its tutor will stop.").format(name=row.name))
+            warnings.append(self.gateway_warning(row))
+        return [warning for warning in warnings if warning]
+
     def files_warning(self, machine: MachineInfo) -> str:
         """Return a warning against removing a machine while no other is known to have its files, or ""."""
         is_storage = machine.storage_node or machine.role in VOTER_ROLES
@@ -170,6 +206,12 @@ class MachinesOverview:
     def tutor_on(self, machine: MachineInfo) -> TutorState | None:
         """Return the state of the tutor that a machine hosts, or None if it is not a GPU host."""
         return next((tutor for tutor in self.tutors if tutor.number == machine.machine), None)
+
+
+def _warn_about(machines: Sequence[MachineInfo], text: str) -> str:
+    """Fill in the `{names}` of a warning, or return "" if there are no machines."""
+    names = sorted({row.name for row in machines})
+    return text.format(names=summarize_names(names, shown=MAX_NAMES_IN_FINDING)) if names else ""
 
 
 async def load_overview(session: Session, *, include_tutors: bool = True) -> MachinesOverview:

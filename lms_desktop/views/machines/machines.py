@@ -511,12 +511,12 @@ class MachinesPage(Page):
         text = _(
             "It will be disconnected from the other computers and will need a provisioning file to rejoin."
         )
-        sentences = (
-            api.format_removal_warning(machine),
-            self._overview.files_warning(machine) if self._overview else "",
-            self._gateway_warning(machine),
-            text,
-        )
+        overview = self._overview
+        if overview is None:
+            return
+        sentences = [*overview.loss_warnings([machine]), text]
+        if not overview.is_old_entry(machine):  # An old entry has no data left to wait for.
+            sentences = [api.format_removal_warning(machine), overview.files_warning(machine), *sentences]
         confirm(
             self,
             "machines.remove_ask",
@@ -531,7 +531,10 @@ class MachinesPage(Page):
         )
 
     def _confirm_remove_old(self) -> None:
-        entries = self._overview.old_entries if self._overview else ()
+        overview = self._overview
+        if overview is None:
+            return
+        entries = [row for row in overview.members if overview.is_old_entry(row)]
 
         async def work() -> None:  # One task asks for the passphrase only once.
             for row in entries:
@@ -541,9 +544,8 @@ class MachinesPage(Page):
         title = ngettext("Remove {n} old entry?", "Remove {n} old entries?", len(entries))
         text = _("These computers stay in the school under their new entries: {names}.")
         names = summarize_names(sorted({row.name for row in entries}), shown=MAX_LISTED_NAMES)
-        question = ConfirmPrompt(
-            title.format(n=len(entries)), text.format(names=names), _("&Remove"), danger=True
-        )
+        sentences = (text.format(names=names), *overview.loss_warnings(entries))
+        question = ConfirmPrompt(title.format(n=len(entries)), " ".join(sentences), _("&Remove"), danger=True)
         confirm(self, "machines.remove_old_ask", question, self.messages, work)
 
     def _open_repair(self) -> None:

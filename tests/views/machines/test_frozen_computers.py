@@ -72,6 +72,26 @@ def test_computers_page_warns_of_large_snapshots_and_wiped_volumes(open_app) -> 
     ines.wait_for_text("joined again: PC-07.")
 
 
+def test_removing_old_entries_says_what_is_lost_with_them(open_app) -> None:
+    ines = open_app("A").sign_in("ines")
+    ines.press("nav.machines")
+    overview = ines.freeze_page()._overview
+    local = overview.machines[0]
+    new = structs.replace(local, machine=99, name="PC-07", is_local=False, storage_node=False, role="learner")
+    old = structs.replace(new, machine=98, online=False, storage_node=True, gpu_host=True, unsynced=2)
+    wiped = MachineIdentityRow(old.machine, old.name, bytes(32), True)
+    ines.page.show_machines(
+        replace(overview, machines=(local, old, new), replaced=(wiped,), gateway=old.machine)
+    )
+
+    ines.press("machines.remove_old")
+
+    ines.wait_for_text("had unsynced work before they joined again: PC-07.")
+    ines.wait_for_text("These were storage computers, but their new entries are not: PC-07.")
+    ines.wait_for_text("These were GPU hosts, but their new entries are not: PC-07.")
+    ines.wait_for_text("PC-07 is the gateway.")
+
+
 def test_old_entries_are_removed_with_one_passphrase(
     open_app, run: Runner, school: DemoSchool, tmp_path: Path
 ) -> None:
