@@ -75,3 +75,15 @@ def test_active_directorys_login_is_the_username(first_line: str, tmp_path: Path
     table = read_table(tmp_path, f'{first_line}"sAMAccountName","displayName"\n"zq0412","Zoe Quist"')
     (entry,) = read_entries(table, suggest_mapping(table.headings))
     assert (entry.username, entry.name) == ("zq0412", "Zoe Quist")
+
+
+def test_full_name_that_only_repeats_the_login_gives_way_to_its_parts(tmp_path: Path) -> None:
+    rows = (
+        "GivenName,Name,SamAccountName,Surname",
+        "Zoe,S2024001,s2024001,Quist",
+        "Ana,Ana M. Lopez,alopez,Lopez",
+        ",Madonna,madonna,",
+    )
+    table = read_table(tmp_path, "\n".join(rows))
+    entries = read_entries(table, suggest_mapping(table.headings))
+    assert [entry.name for entry in entries] == ["Zoe Quist", "Ana M. Lopez", "Madonna"]

@@ -108,12 +108,18 @@ class _RowParser:
             not any(cells[1:4]) or bool(re.fullmatch("[0-9a-f]{40}", self._text(cells, RosterField.USERNAME)))
         )
 
+    def _read_name(self, cells: Sequence[str]) -> str:
+        whole = self._text(cells, RosterField.NAME)
+        parts = self._text(cells, RosterField.FIRST_NAME, RosterField.LAST_NAME)
+        # Active Directory's Name is the account's name, which is often just the login.
+        is_login = whole.casefold() == self._text(cells, RosterField.USERNAME).casefold()
+        return parts if parts and (is_login or not whole) else whole
+
     def parse(self, line: int, cells: Sequence[str]) -> RosterEntry:
         classes = self._read_classes(cells)
         entry = RosterEntry(
             line,
-            self._text(cells, RosterField.NAME)
-            or self._text(cells, RosterField.FIRST_NAME, RosterField.LAST_NAME),
+            self._read_name(cells),
             normalize_username(self._text(cells, RosterField.USERNAME)),
             self._text(cells, RosterField.EMAIL).casefold(),
             strip_leading_zeros(self._text(cells, RosterField.ID).casefold()),
