@@ -131,11 +131,12 @@ def list_backups(folder: Path) -> list[BackupListing]:
     return sorted(listings, key=lambda listing: listing.path.name <= last_readable)
 
 
-def _sort_key(listing: BackupListing) -> tuple[int, int, str]:
+def _sort_key(listing: BackupListing) -> tuple[int, int, int, str]:
     header = listing.header
-    return (
-        (header.epoch, header.index, listing.path.name) if header is not None else (0, 0, listing.path.name)
-    )
+    if header is None:
+        return 0, 0, 0, listing.path.name
+    # The name alone would not do, because it has only whole seconds and then a random ID.
+    return header.epoch, header.index, header.created, listing.path.name
 
 
 def _glob_strict(folder: Path, pattern: str) -> list[Path]:

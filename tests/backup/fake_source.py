@@ -29,8 +29,10 @@ class FakeSource:
         self.discarded: set[bytes] = set()
         self.missing = 0
         self.is_damaged = False
+        self.backup_id = b""
+        """The ID of the next backup, if it is not to follow from the day."""
         self._day = 0
-        self._minute = 0
+        self._time_of_day_ms = 0
 
     def add_file(self, seed: int, chunks: int = 3) -> None:
         data = [Random(seed * 100 + number).randbytes(CHUNK_BYTES) for number in range(chunks)]
@@ -44,12 +46,12 @@ class FakeSource:
         return BackupHeader(
             CLUSTER,
             "Hill School",
-            bytes([self._day]) * 16,
+            self.backup_id or bytes([self._day]) * 16,
             2,
             self.key.public,
             self.kits,
             1,
-            1_700_000_000_000 + self._day * 86_400_000 + self._minute * 60_000,
+            1_700_000_000_000 + self._day * 86_400_000 + self._time_of_day_ms,
             len(self.rows),
             extend_chain(bytes(32), BackedUpEntries(1, tuple(self.rows))),
             bytes(32),
@@ -63,7 +65,10 @@ class FakeSource:
         self._day += 1
 
     def next_minute(self) -> None:
-        self._minute += 1
+        self._time_of_day_ms += 60_000
+
+    def next_millisecond(self) -> None:
+        self._time_of_day_ms += 1
 
     def trusts(self, machine_public: bytes) -> bool:
         return machine_public == self.key.public

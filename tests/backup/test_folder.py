@@ -117,6 +117,16 @@ def test_pruning_removes_old_backups_and_unreferenced_parts(tmp_path: Path) -> N
         folders.verify_backup(listing.path, check_progress)  # raises if pruning removed one of its parts
 
 
+def test_the_later_of_two_backups_in_one_second_replaces_the_earlier(tmp_path: Path) -> None:
+    school = source_with_files()
+    school.backup_id = b"\xff" * 16
+    back_up(tmp_path, school, keep=1)
+    school.backup_id = b"\x01" * 16
+    school.next_millisecond()
+    later = back_up(tmp_path, school, keep=1)
+    assert [listing.path for listing in folders.list_backups(tmp_path / "share")] == [later.path]
+
+
 def test_temporarily_unreadable_backup_keeps_its_parts(tmp_path: Path) -> None:
     school = source_with_files()
     first = back_up(tmp_path, school).path
