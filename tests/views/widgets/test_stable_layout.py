@@ -93,7 +93,9 @@ def test_autosave_messages_move_no_control_of_a_dialog(open_app, run: Runner) ->
     assert controls.moved() == []
 
 
-def test_window_messages_move_no_control_and_undo_takes_the_place_of_none(open_app, run: Runner) -> None:
+def test_window_messages_move_no_control_and_undo_takes_the_place_of_none(
+    open_app, run: Runner, monkeypatch: pytest.MonkeyPatch
+) -> None:
     omar: Actor = open_app("A").sign_in("omar")
     window, shell = omar.window, omar.window.shell
     shell.navigate(Route("new_assignment", shell.sidebar._listed_courses[0].course))
@@ -110,6 +112,8 @@ def test_window_messages_move_no_control_and_undo_takes_the_place_of_none(open_a
     status = run(window.session.status())
     offline = replace(status, quorum=False, quorum_shortfall=QuorumShortfall(2, ("B", "C")))
     shell.show_node_status(offline)
+    # The node is really online, so its next status would clear the warning.
+    monkeypatch.setattr(shell, "show_node_status", lambda _status: None)
     window.catch_up.show_status(replace(status, catch_up_percent=40))
     window.shutdown_guard.set_message("Keep this computer on.", "danger")
     shell._show_status(UserWrites(pending=12))
