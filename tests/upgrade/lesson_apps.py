@@ -12,6 +12,7 @@ import sys
 import traceback
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, closing
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
@@ -36,7 +37,7 @@ from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.client.tutor import conversations, tutor
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC
-from lms_desktop.demo.school import DemoPerson, DemoSchool
+from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import CatchUp, ItemState
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment
@@ -66,7 +67,8 @@ class UserLogin(NamedTuple):
 class CreatedSchool(NamedTuple):
     """The accounts of a new school, its course, and an assignment that nobody has submitted."""
 
-    people: list[DemoPerson]
+    people: list[dict[str, Any]]
+    """The fields of each `DemoPerson`. Releases do not pickle that class in the same way."""
     course: int
     assignment: int
 
@@ -119,7 +121,7 @@ class LessonApps:
             await create_provisioning_file(room.admin, destination=folder / GUEST_FILE, guests=True)
             (folder / "share").mkdir()
             await back_up(room.admin, folder / "share")
-            return CreatedSchool(school.people, room.course, room.assignment)
+            return CreatedSchool(list(map(asdict, school.people)), room.course, room.assignment)
 
     async def catch_up(self, login: UserLogin) -> None:
         await (await self._session(login)).link.call(CatchUp())

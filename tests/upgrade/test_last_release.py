@@ -25,7 +25,7 @@ from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes, release_ports, reserve_ports
-from lms_desktop.demo.school import DemoSchool, wait_for_voters
+from lms_desktop.demo.school import DemoPerson, DemoSchool, wait_for_voters
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.resources import resource
 from lms_desktop.school.revisions import list_revisions
@@ -173,7 +173,7 @@ async def start_lesson(old_school: OldSchool, tmp_path: Path) -> AsyncIterator[L
     folder = Path(shutil.copytree(old_school.folder, tmp_path / "school"))
     new = LessonApps()
     with closing(DemoSchool(folder, STORAGE_NAMES, command=release.node_command)) as school:
-        school.people = created.people
+        school.people = [DemoPerson(**fields) for fields in created.people]
         for node in school.nodes:
             node.port, node.files_port = old_school.ports[node.name]
         await asyncio.gather(*(node.restart() for node in school.nodes))
@@ -393,7 +393,7 @@ async def test_old_provisioning_files_admit_computers_of_both_releases(
 
 @async_test
 async def test_old_backup_restores_the_school_on_this_build(old_school: OldSchool, tmp_path: Path) -> None:
-    passphrases = {person.username: person.passphrase for person in old_school.created.people}
+    passphrases = {person["username"]: person["passphrase"] for person in old_school.created.people}
     key = read_recovery_key(old_school.folder / "recovery-kit.pdf")
     share = Path(shutil.copytree(old_school.folder / "share", tmp_path / "share"))
     new = LessonApps()
