@@ -412,6 +412,8 @@ def _list(options: argparse.Namespace, _progress: ProgressCallback) -> list[Back
         if not options.lines:
             print(f"{backup.path.name}\n  {summary}")
     if not options.lines:
+        if not backups:
+            print(_("This folder contains no LMS Desktop backups"))
         _print_divergence(options)
     return backups
 

@@ -10,7 +10,7 @@ from lms_desktop.backup import folder as folders
 from lms_desktop.backup.errors import BackupError
 from lms_desktop.backup.format import BackupHeader
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.formatting import format_datetime, format_deadline, now_ms
 from lms_desktop.client.machines.diagnostics import Health
 from lms_desktop.client.machines.lab_health import LabBackups, assess_backups
 from lms_desktop.client.session import Session
@@ -75,7 +75,7 @@ def format_isolation(last_entry_ms: int, zone: str) -> str:
     return _(
         "The other storage computers were off or out of reach, so any work that only they have is not in "
         "this backup. This computer last synced a change on {when}."
-    ).format(when=format_datetime(last_entry_ms, zone, now_ms()))
+    ).format(when=format_deadline(last_entry_ms, zone))
 
 
 def format_missing_files(contents: BackupContents) -> str:

@@ -260,7 +260,14 @@ async def test_computers_that_are_off_are_not_a_missing_file(
     assert completed.contents.missing == 0
     assert completed.was_isolated
     assert await run_admin(first, "backup", stick) == 0
-    assert "other storage computers were off" in capsys.readouterr().out
+    output = capsys.readouterr().out
+    assert "other storage computers were off" in output
+    assert "on today" not in output
+
+
+def test_listing_a_folder_without_backups_says_so(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert admin.main(["list", str(tmp_path), "--data", str(tmp_path)]) == 0
+    assert "contains no LMS Desktop backups" in capsys.readouterr().out
 
 
 async def is_left_out(node: DemoNode) -> bool:
