@@ -144,6 +144,7 @@ def test_returned_work_is_reopened_privately_until_resubmitted(
     assert any(title.startswith("Resubmission requested") for title in inbox(mia))
     mia.press(f"dashboard.due.{room.assignment}")
     mia.wait_for_text("asked you to revise")
+    mia.press("notices.more")
     mia.wait_for_text("Late work is not accepted")
     mia.run(submit_file(mia.window.session, room.assignment, scenario.submitted_files[1]))
     assert grading_badge(committed_rows(grader, scenario)[0])[0] == "Resubmitted"
