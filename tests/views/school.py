@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+import os
+import signal
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from lms_desktop.client.courses.course import list_courses
@@ -92,6 +95,19 @@ def open_window(
 def get_demo_person(school: DemoSchool, username: str) -> Any:
     """Return a demo user, including their passphrase."""
     return next(person for person in school.people if person.username == username)
+
+
+@contextmanager
+def without_quorum(school: DemoSchool) -> Iterator[None]:
+    """Suspend every node except A."""
+    others = [machine.pid for machine in school.nodes if machine.name != "A" and machine.pid is not None]
+    for pid in others:
+        os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for pid in others:
+            os.kill(pid, signal.SIGCONT)
 
 
 def current_page(window: AppWindow) -> Page:

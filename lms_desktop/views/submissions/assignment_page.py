@@ -378,7 +378,7 @@ class AssignmentPage(Page):
         is_graded = details.grade is not None
         # Marked work stays in view while it is revised. Other work would be mistaken for the new version.
         is_writing = panel.is_typing and not is_graded
-        is_replaced = is_writing or (panel.is_reviewing and not is_graded)
+        is_replaced = is_writing or (self._has_newer_work and not is_graded)
         shows_work = (
             self.marked_work is not None and _version_to_show(details) is not None and not is_replaced
         )
@@ -399,6 +399,11 @@ class AssignmentPage(Page):
         self._task_column.setVisible(shows_work or has_rubric or not self._instructions.isHidden())
         self._update_status_pill()
 
+    @property
+    def _has_newer_work(self) -> bool:
+        """Whether the page shows work that the school has not received."""
+        return self.submit_panel.is_reviewing or self.submit_panel.is_sending or self.quiz_panel.is_sending
+
     def _update_status_pill(self) -> None:
         if (details := self._details) is None or details.current_version is None:
             self._status_pill.show()
@@ -406,7 +411,7 @@ class AssignmentPage(Page):
         has_receipt = self.submit_panel.receipt.card is not None
         repeats_receipt = has_receipt and details.deadline.work.state is WorkState.SUBMITTED
         # The green status of an earlier version would read as if it applied to the new files.
-        self._status_pill.setHidden(repeats_receipt or self.submit_panel.is_reviewing)
+        self._status_pill.setHidden(repeats_receipt or self._has_newer_work)
 
     def _version_row(self, version: SubmissionRow) -> QWidget:
         name = _("{title}, version {number}").format(title=version.title, number=version.number)

@@ -103,11 +103,16 @@ class _Attempts:
 
 
 class QuizPanel(Card):
-    """Shows a quiz's conditions and its start button. Selecting an attempt shows it in `receipt`."""
+    """Shows a quiz's conditions and its start button. Selecting an attempt shows it in `receipt`.
+
+    Attributes:
+        is_sending: Whether the latest attempt's submission is waiting in the outbox.
+    """
 
     def __init__(self, context: PageContext, receipt: ReceiptBox) -> None:
         self._context = context
         self._receipt = receipt
+        self.is_sending = False
         self._route = Route("")
         self._heading = label("", "section")
         self._score_note = label(
@@ -155,6 +160,7 @@ class QuizPanel(Card):
         open_attempts = {row.attempt for row in rows if row.submission is None}
         is_queued = bool(open_attempts & await list_queued_attempts(session))
         attempts = _Attempts(quiz, student, rows, is_open=bool(open_attempts), is_queued=is_queued)
+        self.is_sending = is_queued
         settings = attempts.settings
         self._show_start(attempts, details.deadline)
         self._show_practice(quiz, details, has_attempt=attempts.can_continue)
@@ -198,10 +204,12 @@ class QuizPanel(Card):
         clear_layout(self._attempts)
         versions = {version.submission: version for version in details.versions}
         submitted = {row.number: versions[row.submission] for row in rows if row.submission in versions}
-        if list(submitted.values()) != [details.current_version]:  # The receipt says all about a single one.
+        # An earlier attempt's receipt would read as if it covered the answers that are still waiting.
+        shown = None if self.is_sending else details.current_version
+        if list(submitted.values()) != [shown]:  # The receipt says all about a single one.
             for number, version in submitted.items():
                 self._attempts.addWidget(self._attempt_row(number, version))
-        self._receipt.show_version(details.current_version)
+        self._receipt.show_version(shown)
 
     def _show_practice(self, quiz: QuizRow, details: AssignmentDetails, *, has_attempt: bool) -> None:
         """Offer practice with hints, as the primary action unless an attempt is in progress."""

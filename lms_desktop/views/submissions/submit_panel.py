@@ -52,7 +52,7 @@ class SubmitPanel(Card):
 
     committed = Signal()
     input_changed = Signal()
-    """Emitted when `is_typing` or `is_reviewing` may have changed."""
+    """Emitted when `is_typing`, `is_reviewing` or `is_sending` may have changed."""
 
     def __init__(self, page: Page, assignment: int) -> None:
         super().__init__(gap=12)
@@ -169,6 +169,11 @@ class SubmitPanel(Card):
     def is_reviewing(self) -> bool:
         """Whether chosen files are shown, and wait to be submitted."""
         return not self.submit_bar.isHidden()
+
+    @property
+    def is_sending(self) -> bool:
+        """Whether a submission is on its way, and has no receipt yet."""
+        return not self.progress.isHidden()
 
     def show_assignment(self, details: AssignmentDetails) -> None:
         """Show the submission status, without disturbing a selection or upload in progress."""

@@ -468,6 +468,11 @@ class EmptyState(QWidget):
         body.addStretch(1)
         self.setLayout(body)
 
+    def set_heading(self, icon_name: str, title: str) -> None:
+        """Change the icon and the title."""
+        self._icon.set_icon(icon_name)
+        self.title.setText(title)
+
 
 def wrap_layout(layout: QLayout) -> QWidget:
     """Wrap a layout in a widget so that it can be shown, hidden or scrolled as a unit."""

@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import os
 from collections.abc import Callable
 
 import pytest
@@ -23,7 +24,7 @@ from tests.support.quizzes.exams import EXAM, open_exam
 from tests.support.quizzes.quiz_items import sample_quiz
 from tests.views.actor import Actor
 from tests.views.input_method import compose
-from tests.views.school import open_session
+from tests.views.school import open_session, without_quorum
 
 
 @pytest.fixture
@@ -56,13 +57,17 @@ def wait_until_saved(actor: Actor) -> None:
     actor.wait_until(lambda: indicator.text() == "Saved")
 
 
-def submit(actor: Actor) -> None:
-    actor.press("attempt.submit")
+def confirm_submission(actor: Actor) -> None:
+    actor.press("attempt.submit", settle=False)
     actor.wait_for_text("1 question is unanswered")
     (confirm,) = [
         key for key in actor.dialog("submit_attempt").findChildren(QPushButton) if key.text() == "&Submit"
     ]
     confirm.click()
+
+
+def submit(actor: Actor) -> None:
+    confirm_submission(actor)
     actor.wait_for_text("Quiz submitted")
     actor.settle()
 
@@ -85,6 +90,32 @@ def test_exam_is_taken_by_keyboard_and_ends_with_a_receipt(mia: Actor) -> None:
     assert "answers.quiz" not in shown
     (history,) = mia.run(load_attempt_histories(staff, quiz))
     assert [response.value() for response in history.submitted.save.answers.responses] == ["Lisbon"]
+
+
+@pytest.mark.skipif(os.name != "posix", reason="requires POSIX")
+@pytest.mark.usefixtures("cluster")
+def test_queued_attempt_is_not_shown_as_submitted_with_an_earlier_receipt(mia: Actor) -> None:
+    begin(mia, QuizSettings(attempts=2))
+    mia.type(answer_field(mia), "Porto")
+    submit(mia)
+    mia.press("attempt.done")
+    mia.press("quiz.start")
+    mia.wait_for_text("Question 1 of 2")
+    mia.type(answer_field(mia), "Lisbon")
+    wait_until_saved(mia)
+    with without_quorum(mia.school):
+        confirm_submission(mia)
+        mia.wait_for_text("Your answers will be sent")
+        shown = mia.visible_text(mia.page)
+        assert "Quiz submitted" not in shown
+        assert "receipt" not in shown
+        mia.press("attempt.done", settle=False)
+        mia.wait_for_text("Attempts used: 2 of 2")
+        assert not mia.page.submit_panel.receipt.isVisible()
+        assert "Submitted" not in mia.visible_text(mia.page)
+        mia.find("quiz.attempt.1")
+    mia.wait_for_text("Attempt 2")
+    mia.wait_for_text("RECEIPT")
 
 
 def test_ending_an_exam_submits_the_syllable_being_composed(mia: Actor) -> None:

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-import signal
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -33,7 +31,7 @@ from tests.support.polling import eventually
 from tests.views.accessibility import find_label_problems, spoken_at
 from tests.views.actor import Actor
 from tests.views.runner import Runner
-from tests.views.school import get_demo_person
+from tests.views.school import get_demo_person, without_quorum
 
 SAMPLE = resource("courses", "sample-profile-1.pdf")
 OTHER = resource("courses", "sample-profile-2.pdf")
@@ -84,19 +82,6 @@ async def disk_full(*_args: Any, **_kwargs: Any) -> bytes:
 
 
 posix = pytest.mark.skipif(os.name != "posix", reason="requires POSIX")
-
-
-@contextmanager
-def without_quorum(school: DemoSchool) -> Iterator[None]:
-    """Suspend every node except A."""
-    others = [machine.pid for machine in school.nodes if machine.name != "A" and machine.pid is not None]
-    for pid in others:
-        os.kill(pid, signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        for pid in others:
-            os.kill(pid, signal.SIGCONT)
 
 
 def submit_file(actor: Actor, path: Path) -> None:
@@ -187,6 +172,29 @@ def test_queued_submission_can_be_cancelled_without_quorum(zofia: Actor, school:
     zofia.wait_until(lambda: "already been submitted" in dialog.error_banner.text())
     dialog.reject()
     assert "Version 2" not in zofia.visible_text()
+
+
+@posix
+@pytest.mark.usefixtures("cluster")
+def test_queued_resubmission_is_not_shown_as_submitted(
+    zofia: Actor, school: DemoSchool, assignment: int
+) -> None:
+    def assert_first_version_is_hidden() -> None:
+        zofia.find("submission.cancel_pending")
+        assert "Submitted" not in zofia.visible_text(zofia.page)
+        assert not zofia.page.marked_work.isVisible()
+
+    submit_file(zofia, SAMPLE)
+    zofia.press("submission.resubmit")
+    with without_quorum(school):
+        submit_file(zofia, OTHER)
+        assert_first_version_is_hidden()
+        zofia.window.shell.navigate(Route("calendar"))
+        zofia.window.shell.navigate(Route("assignment", assignment))
+        assert_first_version_is_hidden()
+    zofia.wait_for_text("Version 2")
+    zofia.wait_for_text("RECEIPT")
+    zofia.wait_until(zofia.page.marked_work.isVisible)
 
 
 @posix

@@ -348,6 +348,11 @@ class AttemptView(QStackedWidget):
         message = _("Your answers have been received.")
         if attempt.row.submission is None:
             message = _("Your answers will be sent when enough computers are online. Leave this one on.")
+            self._done.set_heading("clock", _("Saved on this computer"))
+            relabel(self._done_button, _("Back to the quiz"))
+        else:
+            self._done.set_heading("check-circle", _("Quiz submitted"))
+            relabel(self._done_button, _("View &receipt"))
         if attempt.question_set.answer_key is not None:
             for response in attempt.responses.values():
                 self._results.note(response)
