@@ -20,6 +20,7 @@ from lms_desktop.views.widgets.dialogs import Dialog, form_field, was_suspended
 from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.fields import RecoveryKeyEdit
 
+_WIDTH = 680  # pixels; in a narrower dialog, the result and the notice wrap beyond a small screen
 _PROBLEM_LINES = 6  # leaves room for the advice on a small screen
 _PROBLEM_LINES_WITH_NOTICE = 2
 
@@ -28,7 +29,8 @@ class BackupTrialDialog(Dialog):
     """Asks for the recovery key, and tests the backup `name` in `folder`, or else the latest one there."""
 
     def __init__(self, parent: QWidget, context: PageContext, folder: Path, name: str | None = None) -> None:
-        super().__init__(parent, "backup_trial", _("Test this backup"), _("&Test"), context.messages)
+        title = _("Test this backup")
+        super().__init__(parent, "backup_trial", title, _("&Test"), context.messages, width=_WIDTH)
         self._context = context
         self._folder = folder
         self._backup_name = name
