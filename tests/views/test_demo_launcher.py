@@ -100,6 +100,7 @@ def test_a_click_during_seeding_is_remembered_and_the_sample_data_ticks_nothing(
 async def check_gradebook_on_small_screens(window: AppWindow) -> None:
     course_id, _assignments = await find_ids(window)
     use_language(QApplication.instance(), "es")
+    window.bar.setFixedHeight(0)  # Only the demo has this bar, and the tour would show a hidden one again.
     window.shell.navigate(Route("course", course_id))  # as from the sidebar, which then stays open
     await wait_for_render(window)
     await show_tab(window, "gradebook")

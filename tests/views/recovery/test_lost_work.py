@@ -193,7 +193,10 @@ def test_majority_rollback_is_recovered_from_surviving_machine(
     actor = Actor(lab, run, "C").sign_in("ines")
     actor.wait_for_text("This computer still has them. Restore them from the Computers page.")
     actor.press("nav.machines")
-    actor.wait_for_text("3 of 3 on")
+    actor.wait_for_text("The school needs a repair.")
+    actor.wait_until(
+        lambda: "A: Needs a repair. B: Needs a repair." in actor.page.lab.picture.accessibleName()
+    )
     actor.press("machines.repair")
     actor.type("repair.passphrase", classroom.passphrase("ines"))
     repair.search(actor)
