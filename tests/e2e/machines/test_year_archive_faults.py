@@ -258,6 +258,7 @@ async def test_an_archive_supplies_work_that_a_disaster_recovery_lost(lab: Class
         await node.restart()
         await repair_school(node.link, keys, choose=lambda history: history.epoch == 2)
     lost = await wait_for_lost_changes(lab.instructor, 2)
+    await wait_until_caught_up(c, lab.instructor)  # Nobody can sign in while C downloads the new history.
     await wait_for_lost_changes(await session_at(school, c), 2)
     admin = await session_at(school, c, lab.admin.person.username)
     await wait_for_quorum(admin, expected=True)
