@@ -184,7 +184,8 @@ async def test_a_computer_that_returns_with_newer_records_offers_them(two: Drill
 async def test_a_working_school_is_not_replaced_by_its_backup(two: Drill) -> None:
     new, first, second = await two.turn_on("NAB")
     await settle(first, second)
-    with pytest.raises(ClientError, match="The school is working on A, B"):
+    # B has just started, and counts as working only once it has heard from the leader itself.
+    with pytest.raises(ClientError, match="The school is working on A(, B)?, without this computer"):
         await repair_school(new.link, two.kit, two.sticks[0])
 
 
