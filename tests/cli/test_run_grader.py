@@ -167,9 +167,9 @@ def test_java_with_junit(shell: Shell) -> None:
 def test_a_notebook_with_otter(shell: Shell) -> None:
     room = shell.room
     tools = Path("otter").absolute()
-    uv = [sys.executable, "-m", "uv", "--quiet", "--no-config"]
-    subprocess.run([*uv, "venv", "--python", "/usr/bin/python3", tools], check=True)
-    subprocess.run([*uv, "pip", "install", "--python", tools, OTTER, "ipykernel"], check=True)
+    subprocess.run(["/usr/bin/python3", "-m", "venv", "--without-pip", tools], check=True)
+    pip = [sys.executable, "-m", "pip", "--python", str(tools)]
+    subprocess.run([*pip, "install", "--quiet", "--no-compile", OTTER, "ipykernel"], check=True)
     Path("tests").mkdir()
     Path("tests/q1.py").write_text(OTTER_TEST)
     subprocess.run([tools / "bin/otter", "generate", "--output-path", "grader.zip"], check=True)
