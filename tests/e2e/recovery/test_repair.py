@@ -185,7 +185,7 @@ async def test_a_working_school_is_not_replaced_by_its_backup(two: Drill) -> Non
     new, first, second = await two.turn_on("NAB")
     await settle(first, second)
     # B has just started, and counts as working only once it has heard from the leader itself.
-    with pytest.raises(ClientError, match="The school is working on A(, B)?, without this computer"):
+    with pytest.raises(ClientError, match=r"The school is working on A(, B)?, without this computer"):
         await repair_school(new.link, two.kit, two.sticks[0])
 
 
