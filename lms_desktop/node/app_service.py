@@ -352,7 +352,7 @@ class AppService:
         self._server.publish(local.ItemChanged(item.as_record()))
         self._tentative.on_item_changed(item)
 
-    def _on_applied(self, _entries: Sequence[Entry], outcomes: Sequence[object]) -> None:
+    def _on_applied(self, entries: Sequence[Entry], outcomes: Sequence[object]) -> None:
         scopes = set()
         for outcome in outcomes:
             assert isinstance(outcome, EntryOutcome)
@@ -375,7 +375,8 @@ class AppService:
             self.latest_values.tick()  # A new storage node votes only once it has copied them.
         if changes & (Changes.SCHOOL | Changes.MACHINES):
             self._waits.wake()
-        if changes & _BLOB_CHANGES:
+        # The outbox does not replicate linked blobs, so they have a single copy until they are fetched.
+        if changes & _BLOB_CHANGES or self._policy.requires_linked_blobs(entries):
             self.reconciler.wake()
 
     def _witness(self, me: LocalMachine, command: WaitWitness) -> None:

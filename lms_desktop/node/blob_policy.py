@@ -9,6 +9,7 @@ from lms_desktop.node.blobs.reconciler import Allowance, RequiredBlobs
 from lms_desktop.node.blobs.store import GC_GRACE_PERIOD_S
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.consensus import Entry
 from lms_desktop.school.courses.materials import current_file_sizes, material_blob_sizes, material_manifests
 from lms_desktop.school.grading.offline import grading_file_sizes
 from lms_desktop.school.machines.lifecycle import list_epochs
@@ -97,6 +98,12 @@ class BlobPolicy:
         return RequiredBlobs(
             material_manifests(db), [(blob, index) for blob, index, _ in encrypted], allowances
         )
+
+    def requires_linked_blobs(self, applied: Sequence[Entry]) -> bool:
+        """Return whether the entries that were just applied link to blobs that this machine must store."""
+        if not applied or not self.is_storage_node():
+            return False
+        return bool(linked_blob_sizes(self._db, applied[0].index - 1))
 
     def referenced(self) -> set[bytes] | None:
         """Return every blob that is not garbage, or None if that is not known yet."""

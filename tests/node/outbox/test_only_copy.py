@@ -6,6 +6,7 @@ from unittest.mock import patch
 
 import pytest
 
+from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.storage.log_storage import disk_full_error
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.protocol.peers import GetOrphans, Orphan, OrphanDetails
@@ -30,6 +31,17 @@ def material(node: InProcessNode) -> tuple[Envelope, bytes]:
     return school.sign(
         school.new_session(school.instructor), MaterialPublish(school.course, Material("Slides", files))
     ), name
+
+
+def checkpoint(node: InProcessNode) -> tuple[Envelope, bytes]:
+    name, _manifest = store_blob(node.store, b"main.py", 1 << 20)
+    school = node.school
+    address = school.course, school.assignment, school.alice.number, 0
+    content = fake_encrypted_item(student=1)
+    save = OwnRecordSave(
+        WorkspaceCheckpoint.TYPE, *address, None, content, linked_blobs=(name,), linked_bytes=1 << 20
+    )
+    return school.sign(school.new_session(school.alice), save), name
 
 
 @async_test
@@ -75,12 +87,21 @@ async def test_other_computers_do_not_get_the_label_of_an_orphan(tmp_path: Path)
 @async_test
 async def test_garbage_collection_spares_the_files_of_a_queued_checkpoint(tmp_path: Path) -> None:
     async with in_process_cluster(tmp_path, VOTERS[0]) as nodes:
-        (node,), school = nodes.running.values(), nodes.school
+        (node,) = nodes.running.values()
         await eventually(lambda: node.work._policy.referenced() is not None)
-        name, _manifest = store_blob(node.store, b"main.py", 1 << 20)
-        address = school.course, school.assignment, school.alice.number, 0
-        save = OwnRecordSave(
-            WorkspaceCheckpoint.TYPE, *address, None, fake_encrypted_item(student=1), linked_blobs=(name,)
-        )
-        await node.work._dispatcher.submit(school.sign(school.new_session(school.alice), save).raw, None, "")
+        envelope, name = checkpoint(node)
+        await node.work._dispatcher.submit(envelope.raw, None, "")
         assert node.work._policy.referenced() == {name}
+
+
+@async_test
+async def test_storage_nodes_copy_linked_files_without_waiting_for_their_timer(tmp_path: Path) -> None:
+    async with in_process_cluster(tmp_path, timeouts=Timeouts(blob_retry_interval_s=3_600)) as nodes:
+        node = await nodes.follower()
+        others = [other for other in nodes.running.values() if other is not node]
+        await eventually(lambda: all(other.ledger.applied > len(nodes.school.entries) for other in others))
+        await eventually(lambda: all(other.host.transport.is_online(node.number) for other in others))
+        envelope, name = checkpoint(node)
+        item = await node.work._dispatcher.submit(envelope.raw, None, "")
+        await eventually(lambda: item.state is ItemState.ACCEPTED)
+        await eventually(lambda: not any(other.work._missing(name) for other in others))
