@@ -1,13 +1,15 @@
 """WebVTT and SubRip subtitles, shared by the media player and the tutor."""
 
 import html
-import io
 import re
+from itertools import dropwhile, takewhile
 from pathlib import PurePosixPath
 from typing import Final, NamedTuple
 
 from lms_desktop.file_types import file_extension
 
+_TIME: Final = r"(?:\d{1,4}:)?\d{1,2}:\d{1,2}(?:[.,]\d+)?"
+_TIMING: Final = re.compile(rf"(?P<start>{_TIME})\s*-->\s*(?P<end>{_TIME})")
 # Only known tags: SubRip has no escapes, so "x < 3 and y > 4" is text.
 _STYLING: Final = re.compile(
     r"</?(?:[bius]|c|ruby|rt)(?:\.[\w.-]+)?>|</?(?:v|lang|font)(?:[ .][^<>]*)?>|<[\d:]+\.\d{3}>|\{\\[^{}]*\}",
@@ -25,22 +27,29 @@ class Cue(NamedTuple):
 
 def parse_cues(text: str) -> list[Cue]:
     """Return the cues of a WebVTT or SubRip file in order of time, or none if it is neither."""
-    import webvtt
+    # Editors differ in cue numbers, headers and spacing, so only the timing lines are relied on.
+    lines = text.removeprefix("\N{BYTE ORDER MARK}").splitlines()
+    timings = [(index, timing) for index, line in enumerate(lines) if (timing := _TIMING.match(line.strip()))]
+    ends = [index for index, _timing in timings[1:]] + [len(lines)]
+    cues = []
+    for (index, timing), end in zip(timings, ends, strict=False):
+        # Automatic captions start with a line that has only a space, which does not end the cue.
+        below = dropwhile(str.isspace, lines[index + 1 : end])
+        body = [line.strip() for line in takewhile(str.strip, below)]
+        touches_next_cue = end < len(lines) and all(map(str.strip, lines[index:end]))
+        if touches_next_cue and len(body) > 1 and body[-1].isdecimal():
+            body.pop()  # the next cue's number
+        if words := html.unescape(_STYLING.sub("", "\n".join(body))).strip():
+            cues.append(Cue(_to_ms(timing["start"]), _to_ms(timing["end"]), words))
+    return sorted(cues)
 
-    text = text.lstrip()
-    try:
-        captions = webvtt.from_buffer(io.StringIO(text), format="vtt" if text.startswith("WEBVTT") else "srt")
-    except (webvtt.errors.MalformedFileError, webvtt.errors.MalformedCaptionError):
-        return []
-    return sorted(
-        Cue(_to_ms(*caption.start_time.to_tuple()), _to_ms(*caption.end_time.to_tuple()), words)
-        for caption in captions.captions
-        if (words := html.unescape(_STYLING.sub("", caption.raw_text)).strip())
-    )
 
-
-def _to_ms(hours: int, minutes: int, seconds: int, milliseconds: int) -> int:
-    return ((hours * 60 + minutes) * 60 + seconds) * 1000 + milliseconds
+def _to_ms(time: str) -> int:
+    clock, _point, fraction = time.replace(",", ".").partition(".")
+    seconds = 0
+    for part in clock.split(":"):
+        seconds = seconds * 60 + int(part)
+    return seconds * 1000 + int(fraction[:3].ljust(3, "0"))
 
 
 def format_offset(ms: int) -> str:

@@ -40,3 +40,18 @@ def test_subtitles_belong_to_the_recording_that_they_are_named_after() -> None:
 
 def test_offsets_show_hours_only_when_needed() -> None:
     assert [format_offset(ms) for ms in (999, 754_000, 3_725_000)] == ["0:00", "12:34", "1:02:05"]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "1 \n00:00:01,000 --> 00:00:03,000 \nLight \n \n2 \n00:00:04,000 --> 00:00:06,000 \n42 \n",
+        "00:00:01,000 --> 00:00:03,000\nLight\n\n00:00:04,000 --> 00:00:06,000\n42",
+        "1\r\n0:00:01 --> 0:00:03\r\nLight\r\n\r\n\r\n2\r\n0:00:04 --> 0:00:06\r\n42\r\n",
+        "Week 1\n\n1\n00:00:01.0-->00:00:03.0\nLight\n2\n00:00:04.0-->00:00:06.0\n42",
+        "WEBVTT\n\n00:01.000 --> 00:03.000\n \nLight\n\n00:04.000 --> 00:06.000\n42",
+    ],
+    ids=["spaces", "no numbers", "no milliseconds", "no blank lines", "automatic captions"],
+)
+def test_cues_are_found_by_their_timing_lines(text):
+    assert parse_cues(text) == [Cue(1000, 3000, "Light"), Cue(4000, 6000, "42")]
