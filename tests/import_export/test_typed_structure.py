@@ -333,3 +333,22 @@ def test_statements_and_code_in_a_question_keep_its_key(text: str) -> None:
 def test_a_written_question_with_several_lines_has_no_doubtful_options() -> None:
     (part,) = questions("1. Why?\nLook.\nThink.\nWrite.")
     assert part.origin == ""
+
+
+@pytest.mark.parametrize(
+    "program",
+    [
+        "n = 0\nfor x in [4, 5]:\n    n = n + x\nprint(n)",
+        "a = 4\nb = 5\n# Add them.\nprint(a + b)",
+        "if True:\n    print(9)\nelse:\n    print(5)\nChoose one.",
+        "n ← 4\nn ← n + 5\nOUTPUT n",
+    ],
+)
+def test_a_question_about_a_program_keeps_its_key(program):
+    (part,) = questions(f"1. What does this print?\n{program}\nA. 5\nB. 9\nC. 2\nAnswer: B")
+    assert part.settings.key == {1}
+
+
+def test_equations_above_another_question_may_be_options():
+    (part,) = questions("1. What is x?\nx = 2\nx = 3\nSolve y = 2x\nA. 4\nB. 6\nAnswer: B")
+    assert part.settings.needs_key

@@ -1,6 +1,7 @@
 """Reading tests that were typed in Word, a text editor or a chatbot."""
 
 import random
+from html import escape
 
 import pytest
 
@@ -349,3 +350,23 @@ def test_pasted_word_lists_and_layout_tables_are_read() -> None:
     second = questions(source.text)[1]
     assert "<td>Melts at</td>" in second.text
     assert second.options == ("H<sub>2</sub>O", "Salt")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "What is (1+2)**2 + (2+2)**2?",
+        "What does echo `date` print?",
+        "Simplify a *b + c* d.",
+        "A pen costs $3 and a book 4$. What is the total?",
+        r"What do \(a\), \_ and ![x](y) match?",
+        "What do <sup>2</sup>, [b]c[/b], [plain]d[/plain] and &#91; show?",
+    ],
+)
+def test_the_plain_text_of_a_word_file_is_not_markdown(text):
+    source = TypedSource()
+    lines = (f"1. {text}", "A. 25", "B. 7", "Answer: A")
+    source.read_word(word_file(*(f"<w:p>{word_run(escape(line))}</w:p>" for line in lines)))
+    (part,) = read_typed_test(source.text)
+    assert item_plain_text(part.question_text(part.settings)) == text
+    assert part.settings.key == {0}

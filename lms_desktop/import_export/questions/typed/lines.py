@@ -2,7 +2,7 @@
 
 The notation is Markdown's emphasis, code, images, tables and TeX, plus BBCode-style tags such as `[u]..[/u]`.
 A Markdown parser would not do, because it renumbers lists, and swallows the tags and backslashes that a
-computing test asks about.
+computing test asks about. Text within `[plain]..[/plain]` is not read as Markdown.
 """
 
 import re
@@ -21,7 +21,8 @@ from lms_desktop.text.markdown import TEX, content_to_html, read_tex
 OBJECT: Final = "\N{OBJECT REPLACEMENT CHARACTER}"
 COLOURS: Final = frozenset({"mark", "color"})
 _TAGS: Final = ("mark", "color", "b", "i", "u", "s", "sup", "sub", "code")  # outermost first
-_TAG: Final = "|".join(_TAGS)
+_TAG: Final = "|".join((*_TAGS, "plain"))
+_MARKDOWN_SIGN: Final = re.compile(r"[*`$\\]|<[a-z/]|!\[|^\s*[#|]")
 _ENTITY: Final = re.compile(r"&#(?:38|91);")
 _INLINE: Final = re.compile(
     rf"\[(?P<tag>{_TAG})\](?P<tagged>(?:(?!\[(?P=tag)\]).)*?)\[/(?P=tag)\]"
@@ -160,6 +161,8 @@ def _read_spans(source: str, marks: frozenset[str]) -> Iterator[Span]:
         yield _literal(source[position : match.start()], marks)
         position = match.end()
         match kind := str(match.lastgroup):
+            case "tagged" if match["tag"] == "plain":
+                yield _literal(match[kind], marks)
             case "tagged" | "scripted" | "code" | "b" | "i":
                 yield from _read_spans(match[kind], marks | {match["tag"] or match["script"] or kind})
             case "url" | "width":
@@ -184,6 +187,9 @@ def write_spans(spans: Iterable[Span]) -> str:
         text = "".join(map(_write_span, run))
         if kind == "text":
             text = re.sub(rf"&(?=#\d+;)|\[(?=/?(?:{_TAG})\])", lambda match: f"&#{ord(match[0])};", text)
+            # The source's formatting arrives as marks, so these signs are part of its text.
+            if "code" not in marks and _MARKDOWN_SIGN.search(text):
+                text = f"[plain]{text}[/plain]"
         if "u" in marks and text.isspace() and len(text.expandtabs()) > 2:
             text = "_" * len(text.expandtabs())  # a line to write on
         elif text.strip():

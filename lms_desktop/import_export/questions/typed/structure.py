@@ -24,6 +24,7 @@ _BARE_LETTER: Final = re.compile(rf"\s*{LETTER}", re.IGNORECASE)
 _QUANTITY: Final = re.compile(r"\s*+\d++ ?(?P<unit>\w)")
 _BULLET: Final = re.compile(rf"\s*+(?:{BULLET}\s*){{1,2}}")
 _TASK: Final = re.compile(r"[.…_]{8}|\w ?\?|\d ?[^\W\d]{2,6} ?[)\]]\W*$")  # as in "(2 marks)"
+_STATEMENT: Final = re.compile(r"\w\(|[=←]|<-")  # a call or an assignment
 _ROMAN: Final = re.compile(r"\s*+\(?(i{1,3}|iv|vi{0,3})[.)]\s*", re.IGNORECASE)
 
 
@@ -376,9 +377,26 @@ def _may_hold_question(stem: Sequence[LabelledLine]) -> bool:
             continue
         below = stem[index + 1 : index + 4]  # two options, and the next question
         is_labelled = any(other.name or _ROMAN.match(other.line.text) for other in below[:2])
-        if len(below) == 3 and not is_labelled and is_prose([other.line for other in stem[index + 1 :]]):
+        lines = [other.line.with_comment_sign() for other in stem[index + 1 :]]
+        if len(below) == 3 and not is_labelled and is_prose(lines) and not _is_program(lines):
             return True
     return False
+
+
+def _is_program(lines: Sequence[TypedLine]) -> bool:
+    """Return whether lines have an indented block, or no sentence after the two that could be options."""
+    if any(line.text.endswith(":") and below.indent > line.indent for line, below in pairwise(lines)):
+        return True
+    has_statement = any(_STATEMENT.search(line.text) for line in lines)
+    return has_statement and not any(_is_sentence(line.text.strip()) for line in lines[2:])
+
+
+def _is_sentence(text: str) -> bool:
+    if text.startswith(("#", "//")):
+        return False
+    first, _space, rest = text.partition(" ")
+    starts_with_word = first.isalpha() and first.istitle() and not rest.startswith("=")
+    return starts_with_word or text.endswith((".", "?", "؟", "।", "。", "？"))
 
 
 def _mark_unlabelled_questions(rows: Sequence[LabelledLine]) -> list[LabelledLine]:
