@@ -130,7 +130,8 @@ def _format_prose(lines: list[str]) -> str:
 def _split_marker(line: str) -> tuple[str, str]:
     """Return a line's list marker as Markdown, or "", and the rest of the line."""
     if bullet := _BULLET.match(line):
-        return "- ", line[bullet.end() :]
+        # Before a number, a hyphen is shown as a minus sign. Only the source's own hyphen may be one.
+        return "- " if line.startswith("-") else "* ", line[bullet.end() :]
     if number := _NUMBER.match(line):
         return number[0], line[number.end() :]
     return "", line

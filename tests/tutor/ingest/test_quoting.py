@@ -54,7 +54,7 @@ def quote(layout: str) -> str:
         (
             "a.md",
             f"# Loops\n\n{FENCED}\n\n* `a_`\n* b\n\n{TABLE}",
-            f"Loops\n\n{FENCED}\n\n- `a_`\n- b\n\n{TABLE}",
+            f"Loops\n\n{FENCED}\n\n* `a_`\n* b\n\n{TABLE}",
         ),
         ("a.html", HTML, "H₂O & 2^(k+1)\n\n3. One\n4. Two"),
         ("a.ipynb", NOTEBOOK, f"Count down:\n\n{FENCED}\n\n```\n0\n```"),
@@ -151,7 +151,7 @@ def test_sentence_that_starts_at_the_end_of_a_line_is_one_paragraph() -> None:
 
 
 def test_dashes_start_list_items_except_within_a_sentence() -> None:
-    assert to_markdown("• Organelles\n– nucleus\n– ribosome") == "- Organelles\n- nucleus\n- ribosome"
+    assert to_markdown("• Organelles\n– nucleus\n– ribosome") == "* Organelles\n* nucleus\n* ribosome"
     sentence = "The nucleus, which has a membrane, is the largest organelle\n– at least in animals."
     assert to_markdown(sentence) == sentence.replace("\n", " ")
 
@@ -162,4 +162,4 @@ def test_points_of_a_slide_without_bullets_stay_apart() -> None:
 
 
 def test_paragraph_is_not_joined_to_the_last_item_of_a_list() -> None:
-    assert to_markdown("• Stem\n• Root\nThese are organs.") == "- Stem\n- Root\n\nThese are organs."
+    assert to_markdown("• Stem\n• Root\nThese are organs.") == "* Stem\n* Root\n\nThese are organs."
