@@ -1,13 +1,11 @@
-"""The add-ons. They are packaged separately because most computers never run a language model.
+"""The GPU add-on: PyTorch, transformers and sentence-transformers, which most computers never need.
 
-The tutor add-on has llama.cpp, which runs GGUF models on a CPU. The GPU add-on has PyTorch, transformers and
-sentence-transformers. `frozen/environment.py` adds their folders to `sys.path`.
+`frozen/environment.py` adds its folder to `sys.path`.
 """
 
 from __future__ import annotations
 
 import shutil
-import sys
 import zipfile
 from collections.abc import Sequence
 from fnmatch import fnmatch
@@ -18,10 +16,6 @@ import licences
 from wheelhouse import Wheelhouse
 
 from lms_desktop import __version__
-
-FOLDER = "addon"
-PACKAGES = ("xllamacpp",)
-EXCLUDED_FILES = ("*.dist-info/*", "*.pyc")
 
 GPU_PACKAGES = ("transformers", "sentence-transformers")
 """In addition to torch."""
@@ -46,28 +40,6 @@ The packages named nvidia-*, and CUDA's libraries in torch/lib, are NVIDIA's. Mo
 using them you accept NVIDIA's terms: see the folder `licences` and https://docs.nvidia.com/cuda/eula/.
 
 """
-
-
-def gather(target: Path, search_path: list[str] = sys.path, runtimes: Sequence[Path] = ()) -> Path:
-    """Copy the add-on's packages and licences from `search_path` into `target`, and return it.
-
-    Args:
-        runtimes: Shared libraries to put beside llama.cpp.
-
-    Raises:
-        SetupError: A native library is not declared.
-    """
-    shutil.rmtree(target, ignore_errors=True)
-    packages = [next(iter(distributions(name=name, path=search_path))) for name in PACKAGES]
-    for package in packages:
-        for file in package.files or ():
-            if not any(fnmatch(file.as_posix(), pattern) for pattern in EXCLUDED_FILES):
-                (target / file).parent.mkdir(parents=True, exist_ok=True)
-                shutil.copyfile(Path(str(file.locate())), target / file)
-    for runtime in runtimes:
-        shutil.copy(runtime, target / "xllamacpp")
-    licences.write(target, [*map(licences.distribution, packages), *licences.native_libraries(target)])
-    return target
 
 
 def gpu_folder(cache_tag: str) -> str:

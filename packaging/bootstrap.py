@@ -1,7 +1,7 @@
 """Set up LMS Desktop from a source folder, then run the demo or the tests.
 
     python3 packaging/bootstrap.py demo [ARGS]         start a school on this computer
-    python3 packaging/bootstrap.py demo --model NAME   also generate answers, with smollm3, smollm2 or gpt2
+    python3 packaging/bootstrap.py demo --model NAME   use smollm2, gpt2 or none instead of smollm3
     python3 packaging/bootstrap.py demo --web          also serve the students' web page
     python3 packaging/bootstrap.py lint                check style, types, layers and the documentation
     python3 packaging/bootstrap.py test [ARGS]         run the quick test tier
@@ -60,8 +60,8 @@ TORCH_CPU_WHEELS = "https://download.pytorch.org/whl/cpu/torch/"
 PROGRAM = ("python", "-P", "-m", "lms_desktop")
 MEGABYTE = 1_000_000
 # Approximate sizes by extra; "" is the application. On Linux, PyPI's torch includes CUDA.
-DOWNLOAD_MB = {"": 400, "dev": 80, "tutor": 35, "gpu": 3_000, "served": 10, "web": 50}
-DISK_MB = {"": 2_200, "dev": 400, "tutor": 150, "gpu": 6_000, "served": 50, "web": 170}
+DOWNLOAD_MB = {"": 435, "dev": 80, "gpu": 3_000, "served": 10, "web": 50}
+DISK_MB = {"": 2_350, "dev": 400, "gpu": 6_000, "served": 50, "web": 170}
 LIBATOMIC = f"/usr/lib/{sysconfig.get_config_var('MULTIARCH')}/libatomic.so.1"
 """Playwright's Node.js needs it."""
 PACKAGING_TOOLS = {
@@ -256,9 +256,7 @@ def missing_system_packages(tier: str) -> list[str]:
         python = f"python3.{sys.version_info.minor}"
         if importlib.util.find_spec("ensurepip") is None:
             packages.append(f"{python}-venv")
-        # The llama.cpp wheel does not bundle OpenMP. Every set-up includes it, because the demo's launcher
-        # can add llama.cpp later, when it cannot ask for administrator rights.
-        if not ctypes.util.find_library("gomp"):
+        if not ctypes.util.find_library("gomp"):  # the llama.cpp wheel does not bundle OpenMP
             packages.append("libgomp1")
         tools = {"integration": INTEGRATION_PACKAGES, "all": FULL_TIER_PACKAGES}.get(tier, {})
         packages += [name for name, file in tools.items() if not (Path(file).exists() or shutil.which(name))]
@@ -356,27 +354,13 @@ def make_venv() -> None:
 
 
 def install(extras: frozenset[str]) -> None:
-    """Install the project and `extras` at the pinned versions. Raises SetupError."""
-    project = f"{ROOT}[{','.join(sorted(extras))}]" if extras else str(ROOT)
-    requirements = ("-c", str(CONSTRAINTS), "-e", project)
-    if "gpu" in extras:
-        pip_install(*requirements, *torch_options())
-    elif not install_with_uv(project):
-        pip_install(*requirements)
+    """Install the project and `extras` at the pinned versions. Raises SetupError.
 
-
-def install_with_uv(project: str) -> bool:
-    """Try uv, which downloads in parallel, and return whether it installed the project.
-
-    uv ignores pip's settings, so it is not used where those name a mirror or a proxy.
+    uv would be faster, but it ignores the mirror, proxy and certificates that are configured for pip.
     """
-    settings = subprocess.run(in_venv("python", "-m", "pip", "config", "list"), capture_output=True)
-    if re.search(rb"\.(index-url|no-index|proxy)=", settings.stdout):
-        return False
-    pip_install("-c", str(CONSTRAINTS), "uv")
-    constraints = str(CONSTRAINTS.relative_to(ROOT))  # uv splits this argument at spaces
-    options = ("--system-certs", "--python", str(venv_python()), "-c", constraints)
-    return run_logged(in_venv("uv", "pip", "install", *options, "-e", project)).returncode == 0
+    project = f"{ROOT}[{','.join(sorted(extras))}]" if extras else str(ROOT)
+    options = torch_options() if "gpu" in extras else ()
+    pip_install("-c", str(CONSTRAINTS), "-e", project, *options)
 
 
 def torch_options(wheels_url: str = TORCH_CPU_WHEELS) -> tuple[str, ...]:
@@ -517,21 +501,21 @@ def set_up(extras: frozenset[str], tier: str = "quick") -> None:
 
 
 def demo_extras(arguments: list[str]) -> frozenset[str]:
-    """Return the extras for the demo's --web and --model: llama.cpp if it can, and otherwise transformers."""
+    """Return the extras for the demo's --web, and for a --model that llama.cpp cannot run."""
     parser = argparse.ArgumentParser(prog="bootstrap.py demo", add_help=False)
-    parser.add_argument("--model", default="")
+    parser.add_argument("--model", default="none")
     parser.add_argument("--web", action="store_true")
     options = parser.parse_known_args(arguments)[0]
     extras = {"web"} if options.web else set()
     model = options.model
-    if model:
-        extras.add("tutor" if model.startswith("smollm") or "gguf" in model.lower() else "gpu")
+    if not (model == "none" or model.startswith("smollm") or "gguf" in model.lower()):
+        extras.add("gpu")
     return frozenset(extras)
 
 
 def demo(arguments: list[str]) -> int:
     set_up(demo_extras(arguments))
-    return run(*PROGRAM, "demo", "--download-encoder", "--constraints", str(CONSTRAINTS), *arguments)
+    return run(*PROGRAM, "demo", "--download-encoder", *arguments)
 
 
 def collect_during(download: Callable[[], None]) -> None:

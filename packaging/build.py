@@ -2,8 +2,7 @@
 
     python packaging/build.py frozen                 build/frozen/lms-desktop/, which needs no Python
     python packaging/build.py deb [--revision N]     build/lms-desktop_VERSION-N_ARCH.deb
-    python packaging/build.py tutor [--revision N]   build/lms-desktop-tutor_VERSION-N_ARCH.deb
-    python packaging/build.py windows                build/*_VERSION.msi, cross-built on Debian
+    python packaging/build.py windows                build/lms-desktop_VERSION.msi, cross-built on Debian
     python packaging/build.py gpu [--revision N]     build/lms-desktop-gpu_VERSION-N_ARCH.deb
     python packaging/build.py gpu --windows --wheels SOURCE    build/lms-desktop-gpu_VERSION.zip
     python packaging/build.py release                build/release/, with all but the GPU add-on
@@ -119,14 +118,6 @@ def lower_glibc_requirement() -> None:
     print(f"Requires glibc {'.'.join(map(str, oldest))} or newer (because of {names}).")
 
 
-def build_addon(revision: int) -> Path:
-    """Build the Debian package of the tutor add-on and return its path."""
-    import addon
-    import deb
-
-    return deb.build_addon(addon.gather(FROZEN / addon.FOLDER), BUILD, revision, source_date())
-
-
 def build_gpu_addon(revision: int, torch_source: str | None) -> Path:
     """Build the Debian package of the GPU add-on and return its path. See `Wheelhouse.fill`."""
     import addon
@@ -143,7 +134,6 @@ def build_gpu_addon(revision: int, torch_source: str | None) -> Path:
 
 def build_release(python_dir: Path | None, certificate: Path | None) -> list[Path]:
     """Build every file of a release and return their paths. The arguments are those of `windows.build`."""
-    import addon
     import deb
     import licences
     import release
@@ -156,12 +146,9 @@ def build_release(python_dir: Path | None, certificate: Path | None) -> list[Pat
         bootstrap.install_system_packages(missing, as_root=os.geteuid() == 0)
         for bundle in (BUNDLE, windows.BUNDLE):  # an earlier build lacks their texts
             shutil.rmtree(bundle, ignore_errors=True)
-    program, tutor = windows.build(python_dir, certificate, source_date())
     installers = {
-        program: windows.BUNDLE,
-        tutor: windows.ADDON / addon.FOLDER,
+        windows.build(python_dir, certificate, source_date()): windows.BUNDLE,
         deb.build(build_frozen(), BUILD, 1, source_date()): BUNDLE,
-        build_addon(1): FROZEN / addon.FOLDER,
     }
     return release.assemble(installers, BUILD / "release", source_date())
 
@@ -174,12 +161,11 @@ def install_packaging_tools() -> None:
 
 def prepare(command: str, arguments: list[str]) -> int | None:
     """If a build tool is missing, set up `.venv`, rerun this script in it and return its exit status."""
-    needs_addon = command in ("tutor", "release")
-    tools = ("PyInstaller", "xllamacpp", "cyclonedx") if needs_addon else ("PyInstaller",)
+    tools = ("PyInstaller", "cyclonedx") if command == "release" else ("PyInstaller",)
     missing = [name for name in tools if importlib.util.find_spec(name) is None]
     if not missing:
         return None
-    bootstrap.set_up(frozenset({"dev", "tutor"} if needs_addon else {"dev"}))
+    bootstrap.set_up(frozenset({"dev"}))
     bootstrap.require_encoder()
     if bootstrap.run("python", "-c", f"import {', '.join(missing)}"):
         raise SetupError("A build tool is missing from .venv: delete that folder and run this again.")
@@ -193,14 +179,12 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     package = subparsers.add_parser("deb", help="build a package for Debian and Ubuntu")
     package.add_argument("--revision", type=int, default=1, metavar="N", help="package revision")
     package.add_argument("--bundle", type=Path, metavar="DIR", help="package an existing frozen build")
-    tutor = subparsers.add_parser("tutor", help="build the tutor add-on for Debian and Ubuntu")
-    tutor.add_argument("--revision", type=int, default=1, metavar="N", help="package revision")
     gpu = subparsers.add_parser("gpu", help="build the GPU add-on, by default for Debian and Ubuntu")
     gpu.add_argument("--revision", type=int, default=1, metavar="N", help="package revision")
     gpu.add_argument("--wheels", metavar="SOURCE", help="the folder or index URL to take torch from")
     gpu.add_argument("--windows", action="store_true", help="build an archive for Windows, under Wine")
     gpu.add_argument("--python", type=Path, metavar="DIR", help="the Python of the Windows installers")
-    installer = subparsers.add_parser("windows", help="build both Windows installers under Wine")
+    installer = subparsers.add_parser("windows", help="build the Windows installer under Wine")
     everything = subparsers.add_parser("release", help="build the wheel, all installers and their checksums")
     for command in (installer, everything):
         command.add_argument("--python", type=Path, metavar="DIR", help="an official Python for Windows")
@@ -229,8 +213,6 @@ def main(arguments: list[str]) -> int:
             import deb
 
             artifacts = [deb.build(options.bundle or build_frozen(), BUILD, options.revision, source_date())]
-        elif options.command == "tutor":
-            artifacts = [build_addon(options.revision)]
         elif options.command == "gpu" and options.windows:
             import windows
 
@@ -245,7 +227,7 @@ def main(arguments: list[str]) -> int:
             artifacts = (
                 [windows.lock()]
                 if options.lock
-                else windows.build(options.python, options.certificate, source_date())
+                else [windows.build(options.python, options.certificate, source_date())]
             )
         else:
             artifacts = [build_frozen()]

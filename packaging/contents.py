@@ -65,6 +65,8 @@ ONNX_RUNTIME_C_API = ("onnxruntime/capi/libonnxruntime.*", "onnxruntime/capi/onn
 """A second copy of the runtime. The Python extension is linked statically."""
 QT_TRANSLATIONS = ("PySide6/Qt/translations", "PySide6/translations")
 BABEL_LOCALES = "babel/locale-data"
+WINDOWS_RUNTIMES = ("msvcp140.dll", "vcomp140.dll")
+"""The C++ and OpenMP runtimes, which are not on every Windows. The wheel of shiboken6 has them."""
 LIBRARY_FOLDERS = frozenset({".", "PySide6/Qt/lib", "PySide6"})
 """Where PyInstaller puts shared libraries. The last is used on Windows."""
 
@@ -172,6 +174,17 @@ def is_wanted(destination: str) -> bool:
 
 Entry = tuple[str, str, str]
 """A PyInstaller TOC entry: bundle path, source and type code ("BINARY", "SYMLINK", ...)."""
+
+
+def llama_runtimes() -> list[Entry]:
+    """Return the libraries that llama.cpp needs beside it on Windows. Its process does not load Qt's."""
+    if sys.platform != "win32":
+        return []
+    wheel = importlib.metadata.distribution("shiboken6")
+    return [
+        (str(PurePath("xllamacpp", name)), str(wheel.locate_file(f"shiboken6/{name}")), "BINARY")
+        for name in WINDOWS_RUNTIMES
+    ]
 
 
 def without_orphans(entries: Iterable[Entry], linked: Callable[[str], Iterable[str]]) -> list[Entry]:

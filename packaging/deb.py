@@ -11,7 +11,7 @@ import hashlib
 import os
 import re
 import shutil
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 import commands
@@ -44,6 +44,8 @@ INSTALLED = {
     "ufw": "etc/ufw/applications.d/lms-desktop",
     "default": "etc/default/lms-desktop",
 }
+OLD_ADDON = "lms-desktop-tutor"
+"""Held llama.cpp until 0.5.0. Conflicts with Replaces makes dpkg remove it (Debian Policy 7.6.2)."""
 GPU_DROP_IN = "usr/lib/systemd/system/lms-desktop.service.d/gpu.conf"
 SCRIPTS = ("postinst", "prerm", "postrm")
 FROM_GLIBC = re.compile(r"(ld-linux|lib(c|m|dl|pthread|rt|resolv|util)\.so)")
@@ -58,7 +60,7 @@ Maintainer: {maintainer}
 Section: education
 Priority: optional
 Installed-Size: {size}
-Depends: {depends}
+{relations}
 Recommends: libnotify-bin | zenity | kdialog | x11-utils
 Description: {description}
 """
@@ -68,9 +70,6 @@ learning management system for a computer lab that has no server
  submissions with signed receipts, grades, and a tutor that answers from the course's own pages.
  .
  The package bundles Python and Qt, and runs this machine's node as a service."""
-ADDON = """\
-language models for LMS Desktop's tutor
- llama.cpp, for tutor answers on a CPU with AVX2. Needed only on the computer that hosts the tutor."""
 GPU_ADDON = """\
 GPU support for LMS Desktop's tutor
  PyTorch, transformers and sentence-transformers, for tutor answers on an NVIDIA GPU, or else on the CPU.
@@ -103,15 +102,8 @@ def build(bundle: Path, folder: Path, revision: int, date: int) -> Path:
         f"/{destination}\n" for destination in INSTALLED.values() if destination.startswith("etc/")
     )
     (meta / "conffiles").write_text("".join(settings), "utf-8")
-    return _pack(root, NAME, version, depends(bundle), DESCRIPTION, date)
-
-
-def build_addon(addon: Path, folder: Path, revision: int, date: int) -> Path:
-    """Build the package of the tutor add-on. See `build`."""
-    name = f"{NAME}-tutor"
-    version = f"{__version__}-{revision}"
-    root = _stage_addon(addon, folder, name)
-    return _pack(root, name, version, _addon_depends(addon, version), ADDON, date)
+    relations = {"Depends": depends(bundle), "Conflicts": [OLD_ADDON], "Replaces": [OLD_ADDON]}
+    return _pack(root, NAME, version, relations, DESCRIPTION, date)
 
 
 def build_gpu_addon(addon: Path, folder: Path, revision: int, date: int) -> Path:
@@ -123,7 +115,8 @@ def build_gpu_addon(addon: Path, folder: Path, revision: int, date: int) -> Path
     shutil.copyfile(FILES / "gpu.conf", root / GPU_DROP_IN)
     for script in ("postinst", "postrm"):
         shutil.copyfile(FILES / "gpu-restart", root / "DEBIAN" / script)
-    return _pack(root, name, version, _addon_depends(addon, version), GPU_ADDON, date)
+    dependencies = [f"{NAME} (= {version})", *library_dependencies(addon)]  # built for that version's Python
+    return _pack(root, name, version, {"Depends": dependencies}, GPU_ADDON, date)
 
 
 def _stage_addon(addon: Path, folder: Path, name: str) -> Path:
@@ -136,10 +129,6 @@ def _stage_addon(addon: Path, folder: Path, name: str) -> Path:
     return root
 
 
-def _addon_depends(addon: Path, version: str) -> list[str]:
-    return [f"{NAME} (= {version})", *library_dependencies(addon)]  # built for that version's Python
-
-
 def _staging_folder(folder: Path) -> Path:
     commands.require_program("dpkg-deb", "dpkg")
     root = folder / "deb"
@@ -148,7 +137,7 @@ def _staging_folder(folder: Path) -> Path:
 
 
 def _pack(
-    root: Path, name: str, version: str, dependencies: Sequence[str], description: str, date: int
+    root: Path, name: str, version: str, relations: Mapping[str, Sequence[str]], description: str, date: int
 ) -> Path:
     """Build a package from the staging folder `root`, delete the folder and return the package's path."""
     architecture = commands.run("dpkg", "--print-architecture")
@@ -166,7 +155,7 @@ def _pack(
         architecture=architecture,
         maintainer=_maintainer(),
         size=sum(path.stat().st_size for path in files) // 1024,
-        depends=", ".join(dependencies),
+        relations="\n".join(f"{field}: {', '.join(packages)}" for field, packages in relations.items()),
         description=description,
     )
     (meta / "control").write_text(control, "utf-8")

@@ -88,9 +88,9 @@ def _run(options: argparse.Namespace, folder: Path, stack: contextlib.ExitStack,
         assert content is not None
         _run_headless(school, content, _new_run_folder(options.output), has_model=bool(options.model))
         if not options.model:
-            report("\n" + model_advice(is_from_source=options.constraints is not None))
+            report("\n" + model_advice(is_from_source=False))
         return 0
-    launcher = LauncherOptions(constraints=options.constraints)
+    launcher = LauncherOptions()
     if content is not None:
         launcher = replace(
             launcher, course=content.title, question=content.question, homework=content.submission
@@ -312,12 +312,6 @@ def _build_parser() -> argparse.ArgumentParser:
     )
     parser.add_argument(
         "--download-encoder", action="store_true", help=_("download the tutor's encoder if it is missing")
-    )
-    parser.add_argument(
-        "--constraints",
-        type=Path,
-        metavar="FILE",
-        help=_("let the model button install the tutor add-on with pip, at the versions in FILE"),
     )
     parser.add_argument("--question", type=_parse_question, metavar="TEXT", help=_("what to ask the tutor"))
     parser.add_argument(

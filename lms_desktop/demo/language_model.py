@@ -5,13 +5,10 @@
 
 import asyncio
 import contextlib
-import importlib.util
 import shutil
-import sys
 from collections.abc import AsyncGenerator, Callable, Sequence
 from pathlib import Path
 from subprocess import DEVNULL, PIPE, CalledProcessError
-from typing import Final
 
 import msgspec
 import platformdirs
@@ -29,9 +26,6 @@ from lms_desktop.protocol.models import (
     ModelReport,
 )
 from lms_desktop.system.subprocesses import start_subprocess, subprocess_command
-
-ENGINE_PACKAGE: Final = "xllamacpp"
-"""What the `tutor` extra installs."""
 
 
 def model_cache() -> Path:
@@ -73,13 +67,11 @@ class DemoModel:
 
     Args:
         source: A catalogue name or a Hugging Face repository.
-        constraints: pip's constraints file, if a missing tutor add-on may be installed with pip.
     """
 
-    def __init__(self, source: str, nodes: Sequence[DemoNode], constraints: Path | None) -> None:
+    def __init__(self, source: str, nodes: Sequence[DemoNode]) -> None:
         self.source = source
         self._nodes = nodes
-        self._constraints = constraints
         self.is_added = any((node.data / "tutor" / "models" / "active").exists() for node in nodes)
 
     async def look_up(self) -> ModelOption:
@@ -104,8 +96,6 @@ class DemoModel:
         Raises:
             DemoError: The download failed, or this computer cannot run the model. It says what to do.
         """
-        if option.problem and self._constraints is not None:
-            await _install_engine(self._constraints)
         source = self.source + FALLBACK_SUFFIX if allow_fallback else self.source
         inventory = await self._run_job(ModelAction.DOWNLOAD, source, on_progress)
         try:
@@ -131,26 +121,6 @@ class DemoModel:
                         case ModelJobFailed(message):
                             raise DemoError(message)
         raise DemoError(_("The model manager stopped unexpectedly. Try again."))
-
-
-async def _install_engine(constraints: Path) -> None:
-    """Install llama.cpp into this Python environment, unless it is there. Raises `DemoError`."""
-    importlib.invalidate_caches()
-    if importlib.util.find_spec(ENGINE_PACKAGE) is not None:
-        return
-    options = ("--no-input", "--retries", "1", "--constraint", str(constraints))
-    try:
-        async with contextlib.aclosing(
-            _read_output([sys.executable, "-m", "pip", "install", *options, ENGINE_PACKAGE])
-        ) as lines:
-            async for _line in lines:
-                pass
-    except CalledProcessError as error:
-        hint = _("Check the network and try again, or run: {command}")
-        raise DemoError(
-            _("The tutor add-on could not be installed."),
-            hint=hint.format(command="python3 packaging/bootstrap.py demo --model smollm3"),
-        ) from error
 
 
 async def _read_output(command: Sequence[str]) -> AsyncGenerator[bytes, None]:

@@ -13,7 +13,7 @@ all:
       hosts:
         gpu1:
       # vars:
-      #   lms_desktop_addons: [lms-desktop-tutor]
+      #   lms_desktop_addons: [lms-desktop-gpu]
     lms_workstations:
       hosts:
         pc[01:60]:

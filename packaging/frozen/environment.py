@@ -1,4 +1,4 @@
-"""PyInstaller runtime hook: restore the environment for subprocesses and locate the add-ons.
+"""PyInstaller runtime hook: restore the environment for subprocesses and locate the GPU add-on.
 
 The bootloader adds the bundle to LD_LIBRARY_PATH. External programs such as a PDF viewer or systemd-inhibit
 must not load those libraries, so the original value is restored. Our own subprocesses set it again because of
@@ -34,7 +34,6 @@ for name in ("LD_LIBRARY_PATH", "LIBPATH"):
     else:
         os.environ[name] = original
 os.environ["PYINSTALLER_RESET_ENVIRONMENT"] = "1"
-sys.path.append(f"{sys.prefix}/../addon")
 if GPU_ADDON.is_dir():
     sys.path.append(str(GPU_ADDON))
     sys.meta_path.append(SubmoduleFinder)

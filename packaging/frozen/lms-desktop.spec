@@ -58,6 +58,7 @@ analysis.scripts = [hook for hook in analysis.scripts if hook[0] not in contents
 files = contents.without_orphans([*analysis.binaries, *analysis.datas], linked)
 # Added last, because the analysis would mistake this ELF file for a library.
 files.append((image_path().relative_to(sys.prefix).as_posix(), str(image_path()), "DATA"))
+files += contents.llama_runtimes()
 modules = PYZ(analysis.pure)
 
 

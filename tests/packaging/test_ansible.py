@@ -22,7 +22,7 @@ from tests.support.polling import until
 
 pytestmark = BUILD_MARKS
 
-ADDON = "lms-desktop-tutor"
+ADDON = "lms-desktop-gpu"
 STORAGE = ("store1", "store2", "store3")
 NEW_STORAGE = ("store1", "store2", "pc1")
 CREDENTIALS = ("--extra-vars", "@admin.yml", "--vault-password-file", "vault-password")
@@ -245,7 +245,7 @@ def assert_update_keeps_members_and_addons(lab: ManagedLab) -> None:
     version = f"{__version__}-2"
     lab.set_variables("all", lms_desktop_version=version)
     without_addon = ("--extra-vars", '{"lms_desktop_addons": []}')
-    assert "remove is disabled" in lab.play(*without_addon, "--limit", "gpu1", status=HOST_FAILED)
+    assert f"would remove {ADDON}" in lab.play(*without_addon, "--limit", "gpu1", status=HOST_FAILED)
     lab.play("--limit", "store2,gpu1")
     show = ("dpkg-query", "--show", "--showformat=${Version} ${db:Status-Status}")
     for name, package in (("store2", "lms-desktop"), ("gpu1", "lms-desktop"), ("gpu1", ADDON)):

@@ -200,7 +200,7 @@ def test_pips_constraints_pin_every_requirement(bootstrap: ModuleType, tmp_path:
     constraints = tmp_path / "constraints.txt"
     bootstrap.write_constraints(constraints)
     pins = dict(line.split("==") for line in constraints.read_text("utf-8").splitlines())
-    for group in (METADATA["dependencies"], *METADATA["optional-dependencies"].values(), ["uv"]):
+    for group in (METADATA["dependencies"], *METADATA["optional-dependencies"].values()):
         for requirement in map(Requirement, group):
             if requirement.name != METADATA["name"]:
                 assert pins[canonicalize_name(requirement.name)] in requirement.specifier
@@ -255,11 +255,12 @@ def test_a_failed_step_prints_nothing_and_names_its_log(
 def test_demo_installs_the_backend_of_its_model(bootstrap: ModuleType) -> None:
     assert bootstrap.demo_extras(["--materials", "gguf"]) == set()
     assert bootstrap.demo_extras(["--headless", "--model", "gpt2"]) == {"gpu"}
-    assert bootstrap.demo_extras(["--model=owner/Model-GGUF"]) == {"tutor"}
+    assert bootstrap.demo_extras(["--model=owner/Model-GGUF"]) == set()
+    assert bootstrap.demo_extras(["--model", "none"]) == set()
     assert bootstrap.demo_extras(["--web"]) == {"web"}
     assert bootstrap.demo_extras(["--web", "--model", "gpt2"]) == {"web", "gpu"}
     for name in LANGUAGE_MODELS:
-        assert bootstrap.demo_extras(["--model", name]) == {"tutor" if name in QUANTIZED_MODELS else "gpu"}
+        assert bootstrap.demo_extras(["--model", name]) == (set() if name in QUANTIZED_MODELS else {"gpu"})
 
 
 @pytest.mark.parametrize("gpu_bytes", [0, 8 << 30])
@@ -273,29 +274,9 @@ def test_torch_cpu_build_is_preferred_without_a_gpu(
     assert bool(bootstrap.torch_options(page.as_uri())) == (sys.platform == "linux" and not gpu_bytes)
 
 
-@pytest.mark.parametrize(
-    ("setting", "uv_status", "expected"),
-    [("PIP_TIMEOUT", 0, ["uv"]), ("PIP_TIMEOUT", 1, ["uv", str(ROOT)]), ("PIP_INDEX_URL", 0, [str(ROOT)])],
-)
-def test_pip_installs_the_project_if_it_has_a_mirror_or_uv_fails(
-    bootstrap: ModuleType,
-    monkeypatch: pytest.MonkeyPatch,
-    setting: str,
-    uv_status: int,
-    expected: list[str],
-) -> None:
-    for name in [name for name in os.environ if name.startswith("PIP_")]:
-        monkeypatch.delenv(name)
-    monkeypatch.setenv("PIP_CONFIG_FILE", os.devnull)
-    monkeypatch.setenv(setting, "1")
-    installed: list[str] = []
-    monkeypatch.setattr(bootstrap, "VENV", Path(sys.prefix))
-    monkeypatch.setattr(bootstrap, "pip_install", lambda *arguments: installed.append(arguments[-1]))
-    monkeypatch.setattr(
-        bootstrap, "run_logged", lambda command: subprocess.CompletedProcess(command, uv_status)
-    )
-    bootstrap.install(frozenset())
-    assert installed == expected
+def test_llama_cpp_is_an_ordinary_dependency() -> None:
+    assert "xllamacpp" in [Requirement(text).name for text in METADATA["dependencies"]]
+    assert "tutor" not in METADATA["optional-dependencies"]
 
 
 def test_low_disk_space_is_reported_with_both_sizes(bootstrap: ModuleType, tmp_path: Path) -> None:
@@ -394,8 +375,7 @@ def test_demo_starts_without_the_hub_and_reruns_only_missing_steps(project: Path
     assert re.findall(r"ran \['(\w+)", first.stdout) == ["demo"], "the encoder and sandbox must not delay it"
 
     again = run(project, "demo", "--keep", "here", cwd=tmp_path)
-    constraints = str(project.resolve() / "build" / "constraints.txt")
-    arguments = ["demo", "--download-encoder", "--constraints", constraints, "--keep", "here"]
+    arguments = ["demo", "--download-encoder", "--keep", "here"]
     assert again.stdout == f"ran {arguments} in {tmp_path.resolve()}\n"
     assert again.returncode == 7
 

@@ -23,7 +23,7 @@ from lms_desktop import __version__
 from lms_desktop.client.files.pdf_conversion import convert_to_pdf
 from lms_desktop.client.machines.machines import ask_sample_question
 from lms_desktop.config import Provisioning
-from lms_desktop.demo.school import DemoSchool
+from lms_desktop.demo.school import ADMINISTRATOR, DemoSchool
 from lms_desktop.demo.tutoring import host_tutor
 from lms_desktop.protocol.tutor import CPU_DEVICE
 from lms_desktop.system.filesystem import write_atomically
@@ -162,12 +162,9 @@ def test_scenario_passes_without_python_installed(bundle: Path, tmp_path: Path) 
 
 
 @pytest.mark.llm
-def test_tutor_add_on_generates_answers(bundle: Path, tmp_path: Path) -> None:
+def test_tutor_generates_answers(bundle: Path, tmp_path: Path) -> None:
     """Import a GGUF model and query it with llama.cpp."""
-    install_dir = tmp_path / "opt" / "lms-desktop"
-    subprocess.run(["dpkg-deb", "-x", build("tutor"), tmp_path], check=True)
-    shutil.copytree(bundle, install_dir, symlinks=True, dirs_exist_ok=True, copy_function=os.link)
-    program = partial(run, install_dir, tmp_path)
+    program = partial(run, bundle, tmp_path)
     tutor_sample.add_model(program, tmp_path, str(tmp_path))
     model, result = tutor_sample.ask(program, tmp_path, str(tmp_path))
     assert model == "reciter"
@@ -175,7 +172,7 @@ def test_tutor_add_on_generates_answers(bundle: Path, tmp_path: Path) -> None:
 
 
 def test_windowed_demo_loads_the_bundled_libraries(bundle: Path, tmp_path: Path) -> None:
-    with start(bundle, tmp_path, "demo", "--windowed") as demo:
+    with start(bundle, tmp_path, "demo", "--windowed", "--model", "none") as demo:
         try:
             nodes = wait_for_nodes(demo, 3)
             foreign = {
@@ -486,10 +483,9 @@ def test_under_systemd_the_service_obtains_its_sleep_lock(computer: BootedComput
 def test_under_systemd_the_tutor_answers_inside_the_sandbox(
     computer: BootedComputer, root: OverlayRoot, packages: Path
 ) -> None:
-    shutil.move(build("tutor"), packages / "tutor.deb")
     write_scripted_gguf(root.path / "srv" / "reciter", tutor_sample.SAMPLE_ANSWER)
     with computer.powered_on():
-        computer.install("1.deb", "tutor.deb")
+        computer.install("1.deb")
         computer.run("lms-desktop", "tutor", "add-model", "/srv/reciter")
         computer.act("create_school", "ask_tutor")
 
@@ -517,12 +513,20 @@ def test_school_is_updated_from_the_previous_release(
     """The overlay has no systemd, so the test stops and starts the node in its place."""
     shutil.copy(build_installers("tutor")[0], packages / "old-tutor.deb")
     shutil.copy(build_installers("deb")[0], packages / "old.deb")
-    shutil.move(build("tutor"), packages / "tutor.deb")
     root.run("rm", "-rf", "/etc/dpkg/dpkg.cfg.d")  # It may answer the question about an edited conffile.
     install(root, "old.deb", "old-tutor.deb")
+    write_scripted_gguf(root.path / "tmp" / "reciter", tutor_sample.SAMPLE_ANSWER)
+    root.run("lms-desktop", "tutor", "add-model", "/tmp/reciter")
     settings = root.path / "etc/default/lms-desktop"
     settings.write_text('NODE_OPTIONS="--name lab2-pc07"\n')
     root.run("ln", "-s", f"/{GATEWAY_UNIT}", f"/{GATEWAY_ENABLED}")
+
+    async def ask_the_model_that_was_there() -> None:
+        admin = await golden.sign_in(node, ADMINISTRATOR.username)
+        await host_tutor(admin, node)
+        tutor = await tutor_sample.wait_for_model(admin, "reciter")
+        answer = await ask_sample_question(admin, machine=tutor.number or 0)
+        assert answer.text == tutor_sample.SAMPLE_ANSWER
 
     with contextlib.closing(installed_school(root, tmp_path)) as school:
         (node,) = school.nodes
@@ -530,15 +534,17 @@ def test_school_is_updated_from_the_previous_release(
         golden = asyncio.run(fill_school(school))
         node.stop()
         root.run("chown", "-R", "lms-desktop:", f"/{DATA}/waits")  # The story ends waits as root.
-        install(root, "1.deb", "tutor.deb")
+        install(root, "1.deb")
         asyncio.run(node.restart())
         asyncio.run(assert_school_is_updated(school, golden))
         shutil.copy(tmp_path / "documents" / "receipt.pdf", root.path / "tmp")
         root.run("lms-desktop", "verify", "/tmp/receipt.pdf")
+        asyncio.run(ask_the_model_that_was_there())
 
+    assert "lms-desktop-tutor" not in root.run("dpkg", "--get-selections")
     assert "lab2-pc07" in settings.read_text()
     assert {NODE_ENABLED, GATEWAY_ENABLED} <= root.changes()
-    assert_has_only(root.path / "opt/lms-desktop", bundle, bundle.with_name("addon"))
+    assert_has_only(root.path / "opt/lms-desktop", bundle)
     assert root.run("find", f"/{DATA}", "-not", "-user", "lms-desktop") == ""
 
 
@@ -546,10 +552,9 @@ def test_school_is_updated_from_the_previous_release(
 def test_installed_gpu_add_on_answers_through_transformers(
     root: OverlayRoot, packages: Path, tmp_path: Path
 ) -> None:
-    """This builds the real add-on, with CUDA, and installs it beside the tutor add-on."""
+    """This builds the real add-on, with CUDA."""
     shutil.move(build("gpu"), packages / "gpu.deb")
-    shutil.move(build("tutor"), packages / "tutor.deb")
-    for package in ("1.deb", "tutor.deb", "gpu.deb"):
+    for package in ("1.deb", "gpu.deb"):
         install(root, package)
     (packages / "gpu.deb").unlink()
     depends = root.run("dpkg-query", "-W", "-f", "${Depends}", "lms-desktop-gpu")

@@ -38,7 +38,7 @@ def test_add_model_without_addon_prints_install_hint(
     assert model_store.list_models(tmp_path / "data" / "tutor") == ("mini",)
     llama = write_gguf(tmp_path / "llama.gguf")
     assert main(["add-model", str(llama)], data=tmp_path / "data") == 0
-    assert 'pip install ".[tutor]"' in capsys.readouterr().out
+    assert "llama.cpp is missing" in capsys.readouterr().out
 
 
 @pytest.mark.skipif(sys.platform == "win32" or os.geteuid() != 0, reason="needs root")

@@ -62,10 +62,10 @@ async def assert_school_is_updated(school: DemoSchool, golden: GoldenSchool) -> 
     await wait_until_in_step([node])
 
 
-def assert_has_only(installed: Path, bundle: Path, addon: Path) -> None:
-    """Check that the program's folder has the files of this build and its tutor add-on, and no others."""
-    assert _sizes(installed, installed) == _sizes(bundle, bundle) | _sizes(addon, addon.parent)
+def assert_has_only(installed: Path, bundle: Path) -> None:
+    """Check that the program's folder has the files of this build, and no others."""
+    assert _sizes(installed) == _sizes(bundle)
 
 
-def _sizes(folder: Path, base: Path) -> dict[Path, int]:
-    return {path.relative_to(base): path.lstat().st_size for path in folder.rglob("*") if not path.is_dir()}
+def _sizes(folder: Path) -> dict[Path, int]:
+    return {path.relative_to(folder): path.lstat().st_size for path in folder.rglob("*") if not path.is_dir()}

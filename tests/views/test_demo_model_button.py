@@ -1,6 +1,5 @@
 """The button that adds a language model, against a Hub on loopback."""
 
-import importlib.util
 import os
 import sys
 from collections.abc import Iterator
@@ -147,38 +146,6 @@ def test_a_download_that_is_larger_than_the_button_said_is_explained(
     card = show_card(qtbot, run, stopped_school)
     card._show_progress(card._option, ModelProgress(1, card._option.size + extra))
     assert ("1.9 GB file is unavailable" in card.text.text()) is bool(extra)
-
-
-def test_without_the_add_on_it_says_how_to_install_it(
-    qtbot, run: Runner, stopped_school: DemoSchool, hub: Mirror, modules: Path
-) -> None:
-    hide_add_ons(modules)
-    card = show_card(qtbot, run, stopped_school)
-    card.button.click()
-    run.until(lambda: "lms-desktop-tutor" in card.text.text())
-    assert not hub.seen
-
-
-def test_the_add_on_is_installed_where_the_set_up_allows_it(
-    qtbot,
-    run: Runner,
-    stopped_school: DemoSchool,
-    hub: Mirror,
-    modules: Path,
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    hide_add_ons(modules)
-    monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
-    (modules / "pip.py").write_text("raise SystemExit(1)")
-    card = show_card(qtbot, run, stopped_school, model=REPOSITORY, constraints=modules / "constraints.txt")
-    card.button.click()
-    run.until(lambda: "Check the network" in card.text.text())
-
-    (modules / "pip.py").write_text(
-        "import pathlib, sys; pathlib.Path(__file__).with_stem(sys.argv[-1]).touch()"
-    )
-    card.button.click()
-    run.until(lambda: "is added" in card.text.text())
 
 
 def test_the_larger_original_is_downloaded_only_after_a_second_click(

@@ -53,25 +53,25 @@ SUBMISSION_FILE = ROOT / "resources" / "courses" / "cards.pdf"
 
 
 @pytest.fixture(scope="module")
-def release_files() -> list[Path]:
-    """The MSIs of the app and the tutor add-on."""
+def release_file() -> Path:
+    """The MSI of this build."""
     command = [sys.executable, str(ROOT / "packaging" / "build.py"), "windows"]
     result = subprocess.run(command, capture_output=True, text=True, timeout=BUILD_TIMEOUT_S)
     assert result.returncode == 0, result.stdout + result.stderr
-    return [Path(line) for line in result.stdout.splitlines()[-2:]]
+    return Path(result.stdout.splitlines()[-1])
 
 
 @pytest.fixture(scope="module")
-def installers(release_files: list[Path], tmp_path_factory: pytest.TempPathFactory) -> Installers:
+def installers(release_file: Path, tmp_path_factory: pytest.TempPathFactory) -> Installers:
     """The app's MSI, and a copy with other product and package codes, which installs as a major upgrade."""
     import msi
 
     upgrade = tmp_path_factory.mktemp("upgrade") / "upgrade.msi"
-    shutil.copyfile(release_files[0], upgrade)
+    shutil.copyfile(release_file, upgrade)
     code = f"{{{uuid.uuid5(msi.UPGRADE_CODE, 'copy')}}}".upper()
     msi.execute_sql(upgrade, f"UPDATE `Property` SET `Value` = '{code}' WHERE `Property` = 'ProductCode'")
     subprocess.run(["msibuild", upgrade, "-s", "LMS Desktop", "LMS Desktop", "x64;1033", code], check=True)
-    return release_files[0], upgrade
+    return release_file, upgrade
 
 
 @pytest.fixture
@@ -324,7 +324,7 @@ def test_submission_survives_leader_failure_and_upgrade(
 
 @pytest.mark.llm
 def test_school_is_updated_from_the_previous_release(
-    release_files: list[Path], computer: Computer, options: str, tmp_path: Path
+    release_file: Path, computer: Computer, options: str, tmp_path: Path
 ) -> None:
     import windows
 
@@ -336,7 +336,6 @@ def test_school_is_updated_from_the_previous_release(
         lines = computer.run("reg", "query", SETTINGS_KEY, "/s").stdout.splitlines()
         return {line for line in lines if "REG_SZ" in line and line.split()[0] != "version"}
 
-    program, addon = release_files
     old_program, old_addon = build_installers("windows")
     run = partial(run_installed, computer)
     (port,) = reserve_ports(1)
@@ -352,7 +351,7 @@ def test_school_is_updated_from_the_previous_release(
         node.folder.mkdir(parents=True)
         node.data.symlink_to(computer.data)
         golden = asyncio.run(fill_school(school))
-        install(program)
+        install(release_file)
         asyncio.run(assert_school_is_updated(school, golden))
     status, output = run("verify", windows_path(school.folder / "documents" / "receipt.pdf"))
     assert status == 0, output
@@ -361,9 +360,8 @@ def test_school_is_updated_from_the_previous_release(
     release_ports(port)
 
     model, _result = tutor_sample.ask(run, tmp_path, windows_path(tmp_path))
-    assert model == "reciter", "the old add-on works until it is updated"
-    install(addon)
-    assert_has_only(computer.programs, windows.BUNDLE, windows.ADDON / "addon")
+    assert model == "reciter"
+    assert_has_only(computer.programs, windows.BUNDLE)
     assert fails_launch_condition(computer, f"/i {windows_path(old_program)}"), "a downgrade was allowed"
 
 
@@ -387,17 +385,12 @@ def test_guest_provisioning_file_next_to_the_msi_is_used(
 
 
 @pytest.mark.llm
-def test_tutor_add_on_generates_answers(
-    release_files: list[Path], computer: Computer, options: str, tmp_path: Path
+def test_tutor_generates_answers(
+    release_file: Path, computer: Computer, options: str, tmp_path: Path
 ) -> None:
     """Neither Python nor a system C++ runtime is available (see `wine.SETTINGS`)."""
-    program, addon = release_files
-    assert fails_launch_condition(computer, f"/i {windows_path(addon)}"), (
-        "the add-on was installed without the app"
-    )
-    for arguments in (f"{windows_path(program)} {options}", windows_path(addon)):
-        status, log = computer.msiexec(f"/i {arguments}")
-        assert status == 0, log
+    status, log = computer.msiexec(f"/i {windows_path(release_file)} {options}")
+    assert status == 0, log
 
     run = partial(run_installed, computer)
     tutor_sample.add_model(run, tmp_path, windows_path(tmp_path))
@@ -405,20 +398,14 @@ def test_tutor_add_on_generates_answers(
     assert model == "reciter"
     assert result["answer"].startswith("Reefs grow in warm and clear water.")
 
-    status, log = computer.msiexec(f"/x {windows_path(addon)}")
-    assert status == 0, log
-    assert not (computer.programs / "addon").exists()
-    model, result = tutor_sample.ask(run, tmp_path, windows_path(tmp_path))
-    assert model == ""
-    assert "They bleach" in result["quotes"][0]["quote"]
-    status, log = computer.msiexec(f"/x {windows_path(program)} PURGE=1")
+    status, log = computer.msiexec(f"/x {windows_path(release_file)} PURGE=1")
     assert status == 0, log
 
 
 def test_installed_program_autogrades_plays_video_and_reads_scans(
-    release_files: list[Path], computer: Computer, options: str, tmp_path: Path
+    release_file: Path, computer: Computer, options: str, tmp_path: Path
 ) -> None:
-    status, log = computer.msiexec(f"/i {windows_path(release_files[0])} {options}")
+    status, log = computer.msiexec(f"/i {windows_path(release_file)} {options}")
     assert status == 0, log
     write_class(tmp_path)
     tests, submissions, report = (windows_path(tmp_path / name) for name in ("tests", "submissions", "out"))
@@ -517,7 +504,7 @@ async def wait_for_submission(classroom: Classroom) -> None:
 
 @pytest.mark.llm
 def test_gpu_add_on_answers_through_transformers(
-    release_files: list[Path], computer: Computer, options: str, tmp_path: Path
+    release_file: Path, computer: Computer, options: str, tmp_path: Path
 ) -> None:
     """The add-on is built from PyPI's torch, which has no CUDA on Windows."""
     index = os.environ.get("PIP_INDEX_URL", "https://pypi.org/simple")
@@ -525,7 +512,7 @@ def test_gpu_add_on_answers_through_transformers(
     built = subprocess.run(command, capture_output=True, text=True, timeout=BUILD_TIMEOUT_S)
     assert built.returncode == 0, built.stdout + built.stderr
     assert "has no CUDA" in built.stdout
-    status, log = computer.msiexec(f"/i {windows_path(release_files[0])} {options}")
+    status, log = computer.msiexec(f"/i {windows_path(release_file)} {options}")
     assert status == 0, log
     shutil.unpack_archive(built.stdout.splitlines()[-1], computer.programs)
 

@@ -12,6 +12,8 @@ from tests.windows.computer import ROOT as ROOT  # adds `packaging` to sys.path
 pytestmark = pytest.mark.windows
 
 DATE = 1_767_225_600
+OLD_ADDON_CODE = "{C6DAA030-26DE-5DC1-9418-69D3AECE406C}"
+"""The upgrade code of lms-desktop-tutor_0.5.0.msi."""
 
 
 def certificate(folder: Path, password: str) -> Path:
@@ -75,3 +77,22 @@ def test_unfrozen_volume_reaches_the_setup_action(tmp_path: Path) -> None:
     command = last_column("CustomAction", "PrepareSetUp")
     assert command.endswith('--volume="[UNFROZEN_VOLUME] "')
     assert len(command) <= 255, "the width of the Target column"
+
+
+def test_an_upgrade_removes_the_old_add_on_and_replaces_every_file(tmp_path: Path) -> None:
+    import msi
+
+    bundle = tmp_path / "bundle"
+    bundle.mkdir()
+    for name in (msi.PROGRAM, msi.WINDOW, msi.MODULES, msi.COPY):
+        (bundle / name).write_text(name, "ascii")
+    installer = msi.build(bundle, tmp_path / "lms-desktop.msi", "1.2.3", DATE)
+
+    def read_table(table: str) -> list[list[str]]:
+        text = subprocess.check_output(["msiinfo", "export", str(installer), table], text=True)
+        return [row.split("\t") for row in text.splitlines()[3:]]
+
+    properties = dict(read_table("Property"))
+    assert [OLD_ADDON_CODE, "0.0.0", "1.2.3", "", "768", "", "OLD_ADDON"] in read_table("Upgrade")
+    assert "OLD_ADDON" in properties["SecureCustomProperties"].split(";")
+    assert properties["REINSTALLMODE"] == "amus"

@@ -37,7 +37,7 @@ class ModelCard(Card):
     def __init__(self, school: DemoSchool, options: LauncherOptions, tasks: TaskScope) -> None:
         super().__init__(gap=6, padding=14)
         self._school = school
-        self._model = DemoModel(options.model, school.nodes, options.constraints)
+        self._model = DemoModel(options.model, school.nodes)
         self._tasks = tasks
         self._option: ModelOption | None = None
         self._adding: asyncio.Task[None] | None = None

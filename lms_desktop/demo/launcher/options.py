@@ -1,7 +1,6 @@
 """What the command line tells the launcher."""
 
 from dataclasses import dataclass
-from pathlib import Path
 
 from lms_desktop.demo.content import algorithms
 
@@ -14,11 +13,9 @@ class LauncherOptions:
         course: The title of the course in which the tour asks `question`.
         homework: The name and content of the file that the tour submits, or None for Mia's sorted cards.
         model: The language model that the button adds: a catalogue name or a Hugging Face repository.
-        constraints: pip's constraints file, if the button may install the tutor add-on with pip.
     """
 
     course: str = algorithms.COURSE.title
     question: str = algorithms.TUTOR_QUESTION
     homework: tuple[str, bytes] | None = None
     model: str = "smollm3"
-    constraints: Path | None = None

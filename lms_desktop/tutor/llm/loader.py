@@ -16,10 +16,7 @@ from lms_desktop.tutor.llm.model_store import ModelError
 from lms_desktop.tutor.llm.transformers_backend import load_on_best_device
 
 MAX_PROMPT_CACHE_BYTES: Final = 4 << 30
-NO_ADDON: Final = N_(
-    "the tutor add-on is not installed. Install the lms-desktop-tutor system package, or run this in the "
-    'source folder: pip install ".[tutor]"'
-)
+NO_LLAMA: Final = N_("llama.cpp is missing from this installation. Install LMS Desktop again.")
 NO_GPU_ADDON: Final = N_(
     "the GPU add-on is not installed. Install lms-desktop-gpu for this version of LMS Desktop, or run this "
     'in the source folder: pip install ".[gpu]"'
@@ -61,7 +58,7 @@ def is_torch_worthwhile(model: Path | None) -> bool:
 def missing_requirement(info: model_store.ModelInfo) -> str:
     """Return an untranslated message saying why this machine cannot run the model, or "" if it can."""
     if info.is_gguf:
-        return NO_AVX2 if not is_cpu_supported() else "" if has_cpu_engine() else NO_ADDON
+        return NO_AVX2 if not is_cpu_supported() else "" if has_cpu_engine() else NO_LLAMA
     return "" if has_gpu_engine() else NO_GPU_ADDON
 
 
@@ -85,7 +82,7 @@ def load_model(folder: Path, memory_limit: int = 0) -> Backend:
         memory_limit: Memory budget in bytes, or 0 to use all available memory.
 
     Raises:
-        ModelError: The model is invalid, corrupt or too large, or its add-on is not installed.
+        ModelError: The model is invalid, corrupt or too large, or its engine is not installed.
     """
     from lms_desktop.tutor.llm import llama_backend, remote  # a worker without a model needs no HTTP client
 

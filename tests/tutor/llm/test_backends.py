@@ -116,7 +116,7 @@ def test_loading_without_addon_gives_install_hint(
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
     with pytest.raises(ModelError, match=r"\[gpu\]"):
         loader.load_model(write_model(tmp_path / "mini"))
-    with pytest.raises(ModelError, match="tutor add-on is not installed"):
+    with pytest.raises(ModelError, match=r"llama\.cpp is missing"):
         loader.load_model(gguf_folder)
 
 

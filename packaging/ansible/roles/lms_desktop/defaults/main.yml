@@ -5,7 +5,7 @@ lms_desktop_version: ""
 lms_desktop_architecture: amd64
 # The folder on the control node that has the packages.
 lms_desktop_package_folder: "{{ playbook_dir }}/.."
-# Add-ons for this host: lms-desktop-tutor, lms-desktop-gpu or both.
+# Add-ons for this host: lms-desktop-gpu, or none.
 lms_desktop_addons: []
 
 # An administrator of the school. Needed only to join or remove a computer, or to change its roles.

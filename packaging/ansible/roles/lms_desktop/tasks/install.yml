@@ -33,12 +33,34 @@
       changed_when: false
       failed_when: false
 
+    # apt's --no-remove would also refuse to remove the add-on that the main package replaces.
+    - name: Check that no other package would be removed
+      when: not ansible_check_mode
+      block:
+        - name: Simulate the installation
+          ansible.builtin.command:  # noqa: command-instead-of-module
+            cmd: apt-get install --simulate ./{{ lms_desktop_package_files | join(' ./') }}
+            chdir: "{{ lms_desktop_download_folder }}"
+          register: lms_desktop_simulation
+          changed_when: false
+
+        - name: Refuse to remove other packages
+          ansible.builtin.assert:
+            that: removed | length == 0
+            fail_msg: >-
+              The update would remove {{ removed | join(', ') }}. List each add-on in lms_desktop_addons, or
+              remove it first.
+            quiet: true
+          vars:
+            removed: >-
+              {{ lms_desktop_simulation.stdout | regex_findall('(?m)^(?:Remv|Purg) ([^ :]+)')
+                 | reject('eq', lms_desktop_old_addon) | list }}
+
     # The apt module installs files with dpkg, which cannot update the app and its add-ons together.
-    # With --no-remove, an update fails instead of removing an add-on that lms_desktop_addons omits.
     - name: Install the packages with their dependencies
       ansible.builtin.command:  # noqa: command-instead-of-module
         cmd: >-
-          apt-get install --yes --no-remove -o DPkg::Lock::Timeout=300 -o DPkg::Options::=--force-confold
+          apt-get install --yes -o DPkg::Lock::Timeout=300 -o DPkg::Options::=--force-confold
           ./{{ lms_desktop_package_files | join(' ./') }}
         chdir: "{{ lms_desktop_download_folder }}"
       environment:

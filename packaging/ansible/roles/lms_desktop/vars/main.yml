@@ -4,7 +4,9 @@ lms_desktop_is_storage: "{{ 'lms_storage' in group_names }}"
 lms_desktop_is_gpu_host: "{{ 'lms_gpu_hosts' in group_names }}"
 lms_desktop_storage_count: "{{ groups['lms_storage'] | length }}"
 
-lms_desktop_packages: "{{ ['lms-desktop'] + lms_desktop_addons }}"
+# The main package includes this former add-on, and replaces it.
+lms_desktop_old_addon: lms-desktop-tutor
+lms_desktop_packages: "{{ ['lms-desktop'] + lms_desktop_addons | reject('eq', lms_desktop_old_addon) | list }}"
 lms_desktop_package_files: >-
   {{ lms_desktop_packages
      | product([lms_desktop_version], [lms_desktop_architecture ~ '.deb'])
