@@ -24,7 +24,7 @@ _SIGN_IN_TEXT: Final = re.compile(
     r"(?<=\d)\$(?![\w\\^$])|\$(?=[\d.,]++ [^\W\d]{2}[^$\\^_=]{0,200}\d\$)"  # "5$, 6$" and "$3 and a book 4$"
     r"|(?<=[\d)] )\*(?=[\d(])"  # "2 *3 + 4* 5"
 )
-_LINK_TARGET: Final = re.compile(r"(?:https?|mailto|image|item):", re.IGNORECASE)
+_WORD: Final = re.compile(r"[A-Za-z]{3}")  # Every address has one, if only its scheme or file type.
 _INTERRUPTS: Final = ["paragraph", "reference", "blockquote"]
 
 _BlockRule = Callable[[StateBlock, int, int, bool], bool]
@@ -41,7 +41,8 @@ def keep_numbers_and_signs(parser: MarkdownIt) -> None:
         parser.block.ruler.at(name, partial(_unless_literal, rule), {"alt": interrupts})
     parser.inline.ruler.before("formula", "sign", _sign_in_text)
     # "[2](3)" is a product. As a link, it would show only the 2.
-    parser.validateLink = lambda url: bool(_LINK_TARGET.match(url))  # type: ignore[method-assign]
+    is_safe = parser.validateLink
+    parser.validateLink = lambda url: is_safe(url) and bool(_WORD.search(url))  # type: ignore[method-assign]
 
 
 def _parse_blocks(state: StateCore) -> None:
