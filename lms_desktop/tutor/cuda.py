@@ -19,6 +19,21 @@ def free_memory() -> int:
         return 0
 
 
+def hide() -> None:
+    """Make this process's PyTorch and transformers behave as if there were no GPU from now on.
+
+    Whenever CUDA is available, transformers sizes its cache by the GPU's free memory and pins its buffers,
+    even for a model on the CPU. `CUDA_VISIBLE_DEVICES` has no effect once the driver is initialised. Tensors
+    that are already on the GPU, such as the encoder's, keep working.
+    """
+    import torch
+    from transformers import utils
+
+    torch.cuda.is_available = lambda: False  # `torch.accelerator` asks it too
+    utils.is_torch_cuda_available.cache_clear()
+    utils.get_available_devices.cache_clear()
+
+
 def release_memory() -> None:
     """Give the memory of unreachable tensors back to the driver."""
     import torch

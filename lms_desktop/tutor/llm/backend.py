@@ -44,8 +44,7 @@ class Backend(ABC):
     Attributes:
         name: The model's name.
         slots: How many requests the engine can run at once, in one batch.
-        prefix_caches: The number of separate caches in which the engine keeps the start of a prompt.
-            Warming up sends one request for each. It is 0 for a model server.
+        caches_prefix: The engine keeps the start of a prompt, so it is worth warming up. False for a server.
         device: The GPU's name, `CPU_DEVICE`, or "" for a server.
         note: A warning for administrators, such as why the GPU is not used.
         follows_instructions: False for a base model such as GPT-2, which has no chat template. It only
@@ -54,7 +53,7 @@ class Backend(ABC):
 
     name: str
     slots: int
-    prefix_caches = 0
+    caches_prefix = False
     device = ""
     note: Text = ""
     follows_instructions = True

@@ -67,20 +67,21 @@ _FAILURE_MESSAGES: Final = {
 
 
 async def warm_up(backend: Backend, *, holds_conversations: bool = False) -> None:
-    """Fill the engine's prefix caches, so that the first students wait no longer than later ones."""
+    """Let one of the engine's slots read the instructions, so that the first question need not.
+
+    Warming every slot would delay the first answer by as much again for each.
+    """
+    if not backend.caches_prefix:
+        return
     if holds_conversations:
         prompt = next(dialogue_prompts([DialogueTurn("Why?", "")]))
     else:
         prompt = next(candidate_prompts("Why?", (), ["..."]))
-
-    async def read_prefix() -> None:
-        with suppress(BackendError, TimeoutError):  # a real question will report it
-            async with asyncio.timeout(STALL_TIMEOUT_S), aclosing(backend.stream(prompt)) as chunks:
-                async for chunk in chunks:
-                    if chunk.text:
-                        break
-
-    await asyncio.gather(*(read_prefix() for _ in range(backend.prefix_caches)))
+    with suppress(BackendError, TimeoutError):  # a real question will report it
+        async with asyncio.timeout(STALL_TIMEOUT_S), aclosing(backend.stream(prompt)) as chunks:
+            async for chunk in chunks:
+                if chunk.text:
+                    break
 
 
 def ready_report(backend: Backend, notes: Text) -> Ready:
@@ -206,7 +207,7 @@ class AnswerGenerator:
             self._tasks[request_id].cancel()
 
     def keep_warm(self, today: date) -> None:
-        """Refill the prefix caches once a day, when idle.
+        """Refill the prefix cache once a day, when idle.
 
         Some chat templates, such as SmolLM3's and Llama 3.2's, put the local date before the instructions, so
         the cached prefix expires at midnight.

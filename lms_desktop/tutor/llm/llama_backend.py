@@ -61,7 +61,7 @@ class LlamaBackend(Backend):
         # The model's memory estimate allows for this many tokens, so a longer context means fewer slots.
         affordable_slots = MAX_CPU_SLOTS * MAX_CONTEXT_TOKENS // context_length
         self.slots = max(MIN_SLOTS, min(MAX_CPU_SLOTS, threads, affordable_slots))
-        self.prefix_caches = self.slots
+        self.caches_prefix = True
         self._max_prompt_tokens = context_length - answer_budget(context_length)
         api_key = secrets.token_urlsafe()
         # Spin-waiting threads would starve each other and the node on a busy computer.
@@ -88,7 +88,8 @@ class LlamaBackend(Backend):
             )
             raise BackendError(next(iter(self._startup_errors), fallback))
         self.follows_instructions = "tokenizer.chat_template" in read_gguf_header(file).metadata
-        self._server = RemoteBackend(EndpointConfig(self._address, name, api_key=api_key), timeout_s=None)
+        config = EndpointConfig(self._address, name, api_key=api_key, effort_option=False)
+        self._server = RemoteBackend(config, timeout_s=None)
 
     async def stream(self, prompt: Prompt) -> AsyncGenerator[Chunk, None]:
         try:

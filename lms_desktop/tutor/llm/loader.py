@@ -87,7 +87,7 @@ def load_model(folder: Path, memory_limit: int = 0) -> Backend:
     from lms_desktop.tutor.llm import llama_backend, remote  # a worker without a model needs no HTTP client
 
     if folder.name == model_store.ENDPOINT_FILE:
-        return remote.RemoteBackend(remote.read_endpoint_config(folder))
+        return remote.ModelServer(remote.read_endpoint_config(folder))
     info = model_store.validate_model(folder)
     if missing := missing_requirement(info):
         raise ModelError(

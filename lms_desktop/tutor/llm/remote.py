@@ -14,7 +14,7 @@ import re
 import shutil
 import socket
 from collections.abc import AsyncGenerator
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
@@ -33,6 +33,7 @@ from lms_desktop.tutor.llm.backend import (
     PromptTooLongError,
 )
 from lms_desktop.tutor.llm.model_store import ENDPOINT_FILE, ModelError, activate_model, models_folder
+from lms_desktop.tutor.llm.prompts import candidate_prompts
 
 SLOTS: Final = 32
 MAX_RESPONSE_BYTES: Final = 2 << 20
@@ -40,8 +41,12 @@ CONNECT_TIMEOUT_S: Final = 5.0
 READ_TIMEOUT_S: Final = 60.0
 PROBE_TIMEOUT_S: Final = 180.0  # the server may load its model on the first request
 _CONTEXT_ERROR: Final = re.compile(r"context.(size|length|window)|maximum model length", re.IGNORECASE)
-_PROBE: Final = Prompt(
-    [{"role": "system", "content": "Be brief."}, {"role": "user", "content": "Say hello."}], ""
+_REJECTED_FIELD_STATUSES: Final = (400, 422)
+_CLOUD_TAG: Final = re.compile(r"[:-]cloud$", re.IGNORECASE)
+"""How Ollama names the models that it forwards to its maker (https://docs.ollama.com/cloud)."""
+STILL_REASONS: Final = translatable(
+    "The model reasons before it answers, although it was asked not to. Its answers will be slow or missing. "
+    "Turn off its reasoning on the server, or choose another model."
 )
 
 _T = TypeVar("_T")
@@ -60,6 +65,7 @@ class HttpStatusError(BackendError):
                 status=status,
             )
         )
+        self.status = status
         self.detail = detail
 
 
@@ -69,9 +75,11 @@ class EndpointConfig(msgspec.Struct, frozen=True):
     Attributes:
         address: Base URL, without the /v1 suffix.
         model: The name of the model on that server.
-        outside: Whether the server may have a public IP address.
+        outside: Whether the server may have a public IP address, or forward questions to a cloud service.
         api_key: Sent as a bearer token, unless it is empty.
         template_options: Whether the server accepts `chat_template_kwargs`, which turns reasoning off.
+        effort_option: Whether it accepts `reasoning_effort`, which does so on Ollama.
+        still_reasons: The model reasoned during the probe in spite of those options.
     """
 
     address: str
@@ -79,10 +87,14 @@ class EndpointConfig(msgspec.Struct, frozen=True):
     outside: bool = False
     api_key: str = ""
     template_options: bool = True
+    effort_option: bool = True
+    still_reasons: bool = False
 
 
 class _Delta(msgspec.Struct):
     content: str | None = None
+    reasoning: Any = None
+    reasoning_content: Any = None
 
 
 class _CompletionChoice(msgspec.Struct):
@@ -100,39 +112,47 @@ class _Model(msgspec.Struct):
 
 
 class _ModelList(msgspec.Struct):
-    data: list[_Model]
+    data: list[_Model] | None  # Ollama sends null for none
+
+
+class _OllamaModel(msgspec.Struct):
+    remote_host: str = ""
+
+
+class _InvalidResponseError(BackendError):
+    def __init__(self) -> None:
+        super().__init__(
+            translatable("The model server sent an invalid or incomplete response. Check the server's log.")
+        )
 
 
 class RemoteBackend(Backend):
-    """Generates answers on a model server.
+    """Generates answers through the OpenAI API.
 
     A request fails if the server sends nothing for `timeout_s` seconds. None means no limit.
+
+    Attributes:
+        has_reasoned: The server has sent reasoning, which is discarded.
     """
 
     def __init__(self, config: EndpointConfig, timeout_s: float | None = READ_TIMEOUT_S) -> None:
         self.name = config.model
         self.slots = SLOTS
+        self.has_reasoned = False
         self._config = config
         self._timeout = httpx2.Timeout(timeout_s, connect=CONNECT_TIMEOUT_S)
         self._tls = httpx2.create_ssl_context()
 
     def request_body(self, prompt: Prompt) -> dict[str, Any]:
         """Return the JSON body of a streaming chat completion."""
-        options = (
-            {"chat_template_kwargs": {"enable_thinking": False}} if self._config.template_options else {}
-        )
-        return {
-            "model": self._config.model,
-            "messages": prompt.messages,
-            "stream": True,
-            "max_tokens": MAX_ANSWER_TOKENS,
-            "temperature": 0,
-            **options,
-        }
+        return _completion_body(self._config, prompt)
 
-    async def stream(self, prompt: Prompt) -> AsyncGenerator[Chunk, None]:
+    def stream(self, prompt: Prompt) -> AsyncGenerator[Chunk, None]:
+        return self._stream_completion(self.request_body(prompt))
+
+    async def _stream_completion(self, body: dict[str, Any]) -> AsyncGenerator[Chunk, None]:
         buffer = b""
-        async with aclosing(self._request("chat/completions", self.request_body(prompt))) as blocks:
+        async with aclosing(self._request("v1/chat/completions", body)) as blocks:
             async for block in blocks:
                 *lines, buffer = (buffer + block).split(b"\n")
                 for data in [line[5:].strip() for line in lines if line.startswith(b"data:")]:
@@ -141,16 +161,17 @@ class RemoteBackend(Backend):
                         return
                     event = _decode(data, _CompletionEvent)
                     if event.error is not None:
-                        raise _invalid_response()
+                        raise _InvalidResponseError
                     for choice in event.choices[:1]:
+                        self.has_reasoned |= bool(choice.delta.reasoning or choice.delta.reasoning_content)
                         yield Chunk(choice.delta.content or "", choice.finish_reason == "stop")
                         if choice.finish_reason:
                             return
-        raise _invalid_response()
+        raise _InvalidResponseError
 
     async def fetch(self, path: str, response_type: type[_T], body: dict[str, Any] | None = None) -> _T:
         """GET /v1/`path`, or POST `body` to it, and decode the response. Raises `BackendError`."""
-        return _decode(b"".join([block async for block in self._request(path, body)]), response_type)
+        return _decode(b"".join([block async for block in self._request(f"v1/{path}", body)]), response_type)
 
     def close(self) -> None:
         """Do nothing, because each request has its own connection."""
@@ -161,7 +182,7 @@ class RemoteBackend(Backend):
         size = 0
         headers = {"Authorization": f"Bearer {config.api_key}"} if config.api_key else {}
         method = "POST" if body else "GET"
-        url = f"{config.address}/v1/{path}"
+        url = f"{config.address}/{path}"
         try:
             await _check_address(config)
             async with (
@@ -174,8 +195,16 @@ class RemoteBackend(Backend):
                     raise PromptTooLongError(*rejection.args) if _CONTEXT_ERROR.search(detail) else rejection
                 async for block in response.aiter_bytes():
                     if (size := size + len(block)) > MAX_RESPONSE_BYTES:
-                        raise _invalid_response()
+                        raise _InvalidResponseError
                     yield block
+        except httpx2.ReadTimeout as error:
+            raise BackendError(
+                translatable(
+                    "The model server at {address} did not respond in time. Let it run more requests at once "
+                    "(OLLAMA_NUM_PARALLEL for Ollama), or choose a smaller model.",
+                    address=config.address,
+                )
+            ) from error
         except (OSError, UnicodeError, httpx2.HTTPError, httpx2.InvalidURL) as error:
             raise BackendError(
                 translatable(
@@ -187,17 +216,88 @@ class RemoteBackend(Backend):
             ) from error
 
 
+class ModelServer(RemoteBackend):
+    """A server that the school runs, whose software and settings we do not know.
+
+    Servers have different options for turning reasoning off, and some reject those of the others. The first
+    request therefore finds out which of them this one accepts.
+    """
+
+    def __init__(self, config: EndpointConfig, timeout_s: float | None = READ_TIMEOUT_S) -> None:
+        super().__init__(config, timeout_s)
+        self.note = STILL_REASONS if config.still_reasons else ""
+        self._is_allowed = config.outside
+
+    @property
+    def config(self) -> EndpointConfig:
+        """The configuration, without the options that the server has rejected."""
+        return self._config
+
+    async def stream(self, prompt: Prompt) -> AsyncGenerator[Chunk, None]:
+        if not self._is_allowed:
+            await self._refuse_cloud_model()
+            self._is_allowed = True
+        candidates = _with_fewer_options(self._config)
+        for config in candidates:
+            body = _completion_body(config, prompt)
+            try:
+                async with aclosing(self._stream_completion(body)) as chunks:
+                    async for chunk in chunks:
+                        self._config = config
+                        yield chunk
+                return
+            except HttpStatusError as error:  # only ever before the first chunk
+                if error.status not in _REJECTED_FIELD_STATUSES or config is candidates[-1]:
+                    raise
+
+    async def _refuse_cloud_model(self) -> None:
+        """Raise `BackendError` if Ollama would forward the model's prompts. A copy can have any name."""
+        is_forwarded = bool(_CLOUD_TAG.search(self.name))
+        if not is_forwarded:
+            with suppress(HttpStatusError, _InvalidResponseError):  # it is not Ollama
+                blocks = [block async for block in self._request("api/show", {"model": self.name})]
+                is_forwarded = bool(_decode(b"".join(blocks), _OllamaModel).remote_host)
+        if is_forwarded:
+            raise BackendError(
+                translatable(
+                    "{name} is a cloud model. Questions, course pages and student work would be sent outside "
+                    "the school. Choose another model with --model, or add --outside if your school allows "
+                    "this.",
+                    name=self.name,
+                )
+            )
+
+
+def _with_fewer_options(config: EndpointConfig) -> list[EndpointConfig]:
+    """Return `config`, followed by its variants without one or both of the options against reasoning."""
+    variants = (
+        replace(config, template_options=has_template, effort_option=has_effort)
+        for has_template in (config.template_options, False)
+        for has_effort in (config.effort_option, False)
+    )
+    return list(dict.fromkeys(variants))
+
+
+def _completion_body(config: EndpointConfig, prompt: Prompt) -> dict[str, Any]:
+    body: dict[str, Any] = {
+        "model": config.model,
+        "messages": prompt.messages,
+        "stream": True,
+        "max_tokens": MAX_ANSWER_TOKENS,
+        "temperature": 0,
+    }
+    if config.template_options:
+        body["chat_template_kwargs"] = {"enable_thinking": False}
+    if config.effort_option:
+        body["reasoning_effort"] = "none"
+    return body
+
+
 def _decode(data: bytes, response_type: type[_T]) -> _T:
     try:
         return msgspec.json.decode(data, type=response_type)
     except (msgspec.MsgspecError, UnicodeError) as error:
-        raise _invalid_response() from error
-
-
-def _invalid_response() -> BackendError:
-    return BackendError(
-        translatable("The model server sent an invalid or incomplete response. Check the server's log.")
-    )
+        raise _InvalidResponseError from error
 
 
 async def _check_address(config: EndpointConfig) -> None:
@@ -227,11 +327,11 @@ def probe_endpoint(address: str, model: str, *, outside: bool, api_key: str = ""
     Args:
         address: Base URL, with or without /v1.
         model: The model to use, or "" for the first one that the server lists.
-        outside: Allow a server with a public IP address.
+        outside: Allow a server with a public IP address, and Ollama's cloud models.
         api_key: The server's API key, if it needs one.
 
     Raises:
-        ModelError: The server is unreachable, generates no text, or is public and `outside` is false.
+        ModelError: The server is unreachable, generates no text, or is outside the school without `outside`.
     """
     if not re.fullmatch(r"[!-~]*", api_key):
         raise ModelError(translatable("The API key file must contain only the key, as plain text."))
@@ -258,15 +358,15 @@ async def _probe(config: EndpointConfig) -> EndpointConfig:
                 )
             )
         config = replace(config, model=listed.data[0].id)
-    try:
-        async with aclosing(RemoteBackend(config, PROBE_TIMEOUT_S).stream(_PROBE)) as chunks:
-            async for chunk in chunks:
-                if chunk.text.strip():
-                    return config
-    except HttpStatusError:
-        if not config.template_options:
-            raise
-        return await _probe(replace(config, template_options=False))
+    server = ModelServer(config, PROBE_TIMEOUT_S)
+    # A real prompt, because a model that reasons may still have tokens left to answer a trivial one.
+    prompt = next(
+        candidate_prompts("Why does ice float?", (), ["Ice floats because it is less dense than water."])
+    )
+    async with aclosing(server.stream(prompt)) as chunks:
+        async for chunk in chunks:
+            if chunk.text.strip():
+                return replace(server.config, still_reasons=server.has_reasoned)
     raise BackendError(
         translatable(
             "{name} generated no text. Turn off its reasoning on the server or choose another model.",

@@ -31,7 +31,7 @@ from lms_desktop.tutor.llm.backend import (
     PromptTooLongError,
     answer_budget,
 )
-from lms_desktop.tutor.llm.model_store import ModelError, ModelInfo, fits_gpu
+from lms_desktop.tutor.llm.model_store import InsufficientMemoryError, ModelInfo, fits_gpu
 from lms_desktop.tutor.retrieval.bert import disable_hub_access
 
 MAX_SLOTS: Final = {"cuda": 32, "cpu": MAX_CPU_SLOTS}
@@ -86,7 +86,9 @@ def load_on_best_device(folder: Path, info: ModelInfo, context_length: int, free
     elif gpu_memory():
         problem = GPU_UNUSABLE
     if problem and info.memory_bytes > free_memory:
-        raise ModelError(join_texts(problem, NO_ROOM_ON_CPU))
+        raise InsufficientMemoryError(join_texts(problem, NO_ROOM_ON_CPU), info.memory_bytes)
+    if problem:
+        cuda.hide()
     backend = TransformersBackend(folder, info, context_length, "cpu")
     backend.note = join_texts(problem, RUNS_ON_CPU) if problem else ""
     return backend
@@ -123,7 +125,7 @@ class TransformersBackend(Backend):
         self.slots = _count_slots(model, context_length)
         self.device = torch.cuda.get_device_name() if device == "cuda" else CPU_DEVICE
         self.follows_instructions = bool(self._tokenizer.chat_template)
-        self.prefix_caches = int(self.follows_instructions)
+        self.caches_prefix = self.follows_instructions
         self._max_prompt_tokens = context_length - answer_budget(context_length)
         eos = model.generation_config.eos_token_id
         self._stop_tokens = {*(eos if isinstance(eos, list) else [eos]), self._tokenizer.eos_token_id} - {

@@ -11,6 +11,8 @@ from contextlib import ExitStack, closing
 from datetime import date
 from pathlib import Path
 
+import psutil
+
 from lms_desktop.errors import Text, as_text, join_texts
 from lms_desktop.protocol.tutor import (
     AuthorisedQuestion,
@@ -20,17 +22,19 @@ from lms_desktop.protocol.tutor import (
 from lms_desktop.tutor.llm import loader
 from lms_desktop.tutor.llm.generation import AnswerGenerator, extractive_updates, ready_report, warm_up
 from lms_desktop.tutor.llm.grounding import GroundingChecker
-from lms_desktop.tutor.llm.model_store import ModelError, holds_conversations
+from lms_desktop.tutor.llm.model_store import InsufficientMemoryError, ModelError, holds_conversations
 from lms_desktop.tutor.llm.prompts import AnswerPlan
 
 HEALTH_CHECK_INTERVAL_S = 0.5
+SPARE_MEMORY_BYTES = 500 << 20  # so that a late load takes nothing that the computer's user has just needed
 
 
 class GenerationThread(threading.Thread):
     """Loads the language model and streams its answers on an event loop. Its public methods are thread-safe.
 
-    Questions wait while the model loads. If loading fails, they get extractive answers. If the engine stops
-    later, the thread raises, so that the node restarts the worker.
+    Questions wait while the model loads. If loading fails, they get extractive answers. A model that found
+    too little memory is loaded once there is enough. If the engine stops later, the thread raises, so that
+    the node restarts the worker.
     """
 
     def __init__(self, folder: Path, report: Callable[[WorkerReport], None], notes: Text = "") -> None:
@@ -86,22 +90,37 @@ class GenerationThread(threading.Thread):
             self.join()
 
     def run(self) -> None:
-        with ExitStack() as stack:
-            try:
-                backend = stack.enter_context(closing(loader.load_model(self._folder)))
-                generator = AnswerGenerator(
-                    backend, self._report, holds_conversations=self.holds_conversations
-                )
-                with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
-                    runner.run(warm_up(backend, holds_conversations=self.holds_conversations))
-                self._generator = generator
-                ready = ready_report(backend, self._notes)
-            except ModelError as error:
-                ready = Ready("extractive", "", join_texts(as_text(error), self._notes))
+        with ExitStack() as stack, asyncio.Runner(loop_factory=lambda: self._loop) as runner:
+            while (needed := self._load(stack)) and runner.run(self._wait_for_memory(needed)):
+                self.step_started_at = None
+                self._report(Ready("loading", self._folder.name, self._notes))
+            runner.run(self._watch())
+
+    def _load(self, stack: ExitStack) -> int:
+        """Load the model and report the result. Return the bytes that it needs if memory is short, or 0."""
+        needed = 0
+        try:
+            backend = stack.enter_context(closing(loader.load_model(self._folder)))
+            generator = AnswerGenerator(backend, self._report, holds_conversations=self.holds_conversations)
+            with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
+                runner.run(warm_up(backend, holds_conversations=self.holds_conversations))
+            self._generator = generator
+            ready = ready_report(backend, self._notes)
+        except ModelError as error:
+            needed = error.needed if isinstance(error, InsufficientMemoryError) else 0
+            ready = Ready("extractive", "", join_texts(as_text(error), self._notes))
+        self.step_started_at = time.monotonic()
+        self._report(ready)
+        return needed
+
+    async def _wait_for_memory(self, needed: int) -> bool:
+        """Serve quotes until `needed` bytes are available. Return False if the thread is closed first."""
+        while not self._closing.is_set():
             self.step_started_at = time.monotonic()
-            self._report(ready)
-            with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
-                runner.run(self._watch())
+            if psutil.virtual_memory().available > needed + SPARE_MEMORY_BYTES:
+                return True
+            await asyncio.sleep(HEALTH_CHECK_INTERVAL_S)
+        return False
 
     async def _watch(self) -> None:
         while not self._closing.is_set():

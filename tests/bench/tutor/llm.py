@@ -43,7 +43,6 @@ def turns(quick: bool) -> Iterator[dict[str, float]]:
     """Yield empty results before each question, then the summary of all of them."""
     model = Path(os.environ["LMS_BENCH_MODEL"])
     backend = loader.load_model(model)
-    backend.prefix_caches = min(1, backend.prefix_caches)  # one student needs only one
     stream, first_tokens = backend.stream, list[float]()
 
     async def timed_stream(prompt: Prompt) -> AsyncGenerator[Chunk, None]:

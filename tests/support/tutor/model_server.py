@@ -10,11 +10,12 @@ DONE = b"data: [DONE]\n\n"
 
 @contextmanager
 def stub_server(respond: Callable[[bytes], tuple[int, bytes]]) -> Iterator[str]:
-    """Answer each POST with the status and body that `respond` returns for it. Yields the URL."""
+    """Answer each POST to /v1 with the status and body that `respond` returns for it. Yields the URL."""
 
     class Handler(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
-            status, body = respond(self.rfile.read(int(self.headers["Content-Length"])))
+            request = self.rfile.read(int(self.headers["Content-Length"]))
+            status, body = respond(request) if self.path.startswith("/v1/") else (404, b"")
             self.send_response(status)
             self.send_header("Location", "http://127.0.0.1:9/")
             self.end_headers()

@@ -113,15 +113,15 @@ def test_language_is_named_if_the_passage_confirms_it(passage: str, language: st
     assert prompt.messages[-1]["content"].endswith(f"Answer in {language}.")
 
 
+@pytest.mark.parametrize("output", [Chunk("Because"), BackendError("down")])
 @async_test
-async def test_warm_up_reaches_every_cache_at_once_and_survives_errors() -> None:
+async def test_warm_up_uses_one_slot_and_survives_errors(output: Chunk | BackendError) -> None:
     backend = ManualBackend()
-    backend.prefix_caches = 2
-    warming = asyncio.create_task(warm_up(backend))
-    await eventually(lambda: backend.open_streams == 2)
-    backend.output.put_nowait(Chunk("Because"))
-    backend.output.put_nowait(BackendError("down"))
-    await warming
+    backend.slots = 4
+    backend.caches_prefix = True
+    backend.output.put_nowait(output)
+    await warm_up(backend)
+    assert backend.requests == 1
     assert backend.open_streams == 0
 
 
@@ -333,7 +333,7 @@ async def test_rewording_that_copies_the_quote_is_not_shown_again(harness: Harne
 @async_test
 async def test_prefix_is_read_again_once_a_day_when_idle(harness: Harness) -> None:
     backend, generator = harness.backend, harness.generator
-    backend.prefix_caches = 1
+    backend.caches_prefix = True
     tomorrow = date.today() + timedelta(days=1)
 
     harness.ask(1)

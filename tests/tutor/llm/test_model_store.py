@@ -175,11 +175,14 @@ def duplicate_tensor(folder: Path) -> None:
     write_safetensors(folder / "model-00003-of-00003.safetensors", {"wte.weight": (16, 8)})
 
 
-def change_total_size(folder: Path) -> None:
+def test_an_index_may_overstate_its_total_size(tmp_path: Path) -> None:
+    """That of Qwen/Qwen3-4B-Instruct-2507 does."""
+    folder = write_sharded(tmp_path / "model")
     path = folder / "model.safetensors.index.json"
     index = json.loads(path.read_text("utf-8"))
-    index["metadata"]["total_size"] += 1
+    index["metadata"]["total_size"] += 655_360
     path.write_text(json.dumps(index), "utf-8")
+    assert model_store.validate_model(folder).parameters == 2 * 16 * 8
 
 
 def corrupt_index(folder: Path) -> None:
@@ -196,7 +199,6 @@ def delete_index(folder: Path) -> None:
         delete_shard,
         add_extra_shard,
         duplicate_tensor,
-        change_total_size,
         corrupt_index,
         delete_index,
     ],

@@ -20,7 +20,13 @@ from lms_desktop.tutor.llm.backend import BackendError, PromptTooLongError
 from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.llm.llama_backend import LlamaBackend
 from lms_desktop.tutor.llm.model_store import ModelError
-from lms_desktop.tutor.llm.remote import MAX_RESPONSE_BYTES, EndpointConfig, RemoteBackend, probe_endpoint
+from lms_desktop.tutor.llm.remote import (
+    MAX_RESPONSE_BYTES,
+    EndpointConfig,
+    ModelServer,
+    RemoteBackend,
+    probe_endpoint,
+)
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from tests.support.async_tests import async_test
 from tests.support.timeouts import WAIT_S
@@ -126,13 +132,32 @@ def test_server_that_cannot_complete_is_rejected(status: int, body: bytes, messa
         probe_endpoint(address, "any", outside=False)
 
 
+@pytest.mark.parametrize("rejected", [b"enable_thinking", b"reasoning_effort"])
+def test_only_the_option_that_a_server_rejects_is_dropped(rejected: bytes) -> None:
+    bodies: list[bytes] = []
+
+    def respond(body: bytes) -> tuple[int, bytes]:
+        bodies.append(body)
+        return (400, b"") if rejected in body else (200, HELLO + DONE)
+
+    with stub_server(respond) as address:
+        backend = ModelServer(EndpointConfig(address, "any"))
+        assert generate(backend, make_prompt("Why?")) == ["Hello"]
+        bodies.clear()
+        assert generate(backend, make_prompt("Why?")) == ["Hello"]
+    (body,) = bodies
+    assert b"enable_thinking" in body or b"reasoning_effort" in body
+
+
 def test_strict_server_gets_only_standard_fields_and_no_proxy_is_used(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setenv("http_proxy", "http://127.0.0.1:9")
     monkeypatch.setenv("no_proxy", "")
     with stub_server(
-        lambda body: (400, b"") if b"enable_thinking" in body else (200, HELLO + DONE)
+        lambda body: (
+            (400, b"") if b"enable_thinking" in body or b"reasoning_effort" in body else (200, HELLO + DONE)
+        )
     ) as address:
         backend = RemoteBackend(probe_endpoint(f"{address}/v1/", "any", outside=False))
         assert generate(backend, make_prompt("Why?")) == ["Hello"]
@@ -147,7 +172,7 @@ def test_cut_or_oversized_stream_is_an_error(body: bytes) -> None:
 def test_silent_server_times_out() -> None:
     with socket.create_server(("127.0.0.1", 0)) as listener:
         config = EndpointConfig(f"http://127.0.0.1:{listener.getsockname()[1]}", "any")
-        with pytest.raises(BackendError, match="Timeout"):
+        with pytest.raises(BackendError, match="did not respond in time"):
             generate(RemoteBackend(config, timeout_s=0.05), make_prompt("Why?"))
 
 

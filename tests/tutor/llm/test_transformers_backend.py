@@ -195,7 +195,10 @@ def test_students_get_quotes_while_memory_is_short(folder: Path, encoder: Encode
 
 
 def simulate_gpu(monkeypatch: pytest.MonkeyPatch, free_bytes: int, error: Exception) -> None:
-    """Pretend that there is a GPU of 8 GB. Moving a model to it raises `error`."""
+    """Pretend that there is a GPU of 8 GB. Moving a model to it raises `error`.
+
+    It is simulated in `torch.cuda`, because transformers looks there too.
+    """
     import torch
 
     def move(model: Any, device: str) -> Any:
@@ -203,8 +206,19 @@ def simulate_gpu(monkeypatch: pytest.MonkeyPatch, free_bytes: int, error: Except
             raise error
         return model
 
+    def measure_memory(device: object = None) -> tuple[int, int]:
+        if not free_bytes:
+            raise RuntimeError("CUDA error: out of memory")
+        return free_bytes, 8 << 30
+
+    ones = torch.ones
     monkeypatch.setattr(transformers_backend, "gpu_memory", lambda: 8 << 30)
-    monkeypatch.setattr(cuda, "free_memory", lambda: free_bytes)
+    monkeypatch.setattr(torch, "ones", lambda *shape, device=None, **options: ones(*shape, **options))
+    monkeypatch.setattr(torch.cuda, "is_available", lambda: True)
+    monkeypatch.setattr(torch.cuda, "is_current_stream_capturing", lambda: False)
+    monkeypatch.setattr(torch.cuda, "mem_get_info", measure_memory)
+    monkeypatch.setattr(torch.cuda, "synchronize", lambda device=None: None)
+    monkeypatch.setattr(torch.cuda, "memory_reserved", lambda device=None: 0)
     monkeypatch.setattr(torch.cuda, "is_bf16_supported", lambda **_: True)
     monkeypatch.setattr(torch.nn.Module, "to", move)
 
@@ -230,7 +244,12 @@ def test_computer_without_a_gpu_uses_the_cpu_without_a_warning(
 def test_model_falls_back_to_the_cpu_and_says_why(
     folder: Path, monkeypatch: pytest.MonkeyPatch, free_bytes: int, error: Exception, reason: str
 ) -> None:
+    from transformers import utils
+
     simulate_gpu(monkeypatch, free_bytes, error)
+    utils.is_torch_cuda_available.cache_clear()
+    utils.get_available_devices.cache_clear()
+    assert "cuda" in utils.get_available_devices(), "transformers remembers this from loading the encoder"
     with closing(loader.load_model(folder)) as backend:
         ready = ready_report(backend, "")
         assert ready.device == CPU_DEVICE
@@ -242,7 +261,7 @@ def test_model_falls_back_to_the_cpu_and_says_why(
 def test_model_is_not_moved_to_a_cpu_without_enough_memory(
     folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    simulate_gpu(monkeypatch, 8 << 30, RuntimeError("CUDA error: out of memory"))
+    simulate_gpu(monkeypatch, 1 << 20, AssertionError("the GPU was tried"))
     monkeypatch.setattr(model_store, "gpu_memory", lambda: 8 << 30)
     enough_with_gpu = model_store.required_memory(model_store.validate_model(folder))
     with pytest.raises(ModelError, match=r"^The GPU does not have enough.*only quotes course materials"):
