@@ -31,11 +31,11 @@ from lms_desktop.documents.paper.printing import (
     print_quiz,
 )
 from lms_desktop.documents.paper.scan_file import MAX_SCAN_BYTES, ScanFile
-from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.import_export.questions.reader import MAX_IMPORT_BYTES, read_questions
 from lms_desktop.system import filesystem
+from lms_desktop.text.encoding import decode_text
 
 LAYOUT_FILE: Final = "layout.json"
 PDF_FILES: Final = ("copies.pdf", "answer-key.pdf", "questions.pdf")

@@ -30,6 +30,7 @@ from lms_desktop.documents.pdf_check import placeholder_kind
 from lms_desktop.documents.pdf_merge import merge_pdfs
 from lms_desktop.file_types import image_format
 from lms_desktop.system import filesystem
+from lms_desktop.text.encoding import decode_bytes
 
 MAX_TEXT_BYTES: Final = 4_000_000
 MAX_IMAGE_BYTES: Final = 100_000_000
@@ -105,9 +106,10 @@ def _convert_part(part: dict[str, Any], path: Path, title: str) -> tuple[int, st
         raise ConversionError("office")
     if len(data) > MAX_TEXT_BYTES:
         raise ConversionError("large")
-    return _convert_text(
-        _decode_text(data), source.name, path, code=source.suffix.lower() not in _PROSE_SUFFIXES
-    )
+    text = decode_bytes(data)
+    if "\0" in text:
+        raise ConversionError("unknown")
+    return _convert_text(text, source.name, path, code=source.suffix.lower() not in _PROSE_SUFFIXES)
 
 
 def _read(path: Path) -> bytes:
@@ -130,18 +132,6 @@ def _read(path: Path) -> bytes:
     if not data:
         raise ConversionError("empty")
     return data
-
-
-def _decode_text(data: bytes) -> str:
-    """Decode UTF-16 with a BOM, UTF-8 or otherwise Windows-1252."""
-    if data.startswith((b"\xff\xfe", b"\xfe\xff")):
-        return data.decode("utf-16", "replace")
-    if b"\x00" in data:
-        raise ConversionError("unknown")
-    try:
-        return data.decode("utf-8-sig")
-    except UnicodeDecodeError:
-        return data.decode("cp1252", "replace")
 
 
 def _convert_text(text: str, name: str, path: Path, *, code: bool) -> tuple[int, str]:

@@ -144,8 +144,8 @@ def _read_office_file(path: Path) -> list[str]:
 
 
 def _read_text_file(path: Path) -> str:
-    from lms_desktop.documents.text.encoding import decode_text
     from lms_desktop.documents.text.markup import read_text_document
+    from lms_desktop.text.encoding import decode_text
 
     with path.open("rb") as file:
         text = decode_text(file.read(_MAX_TEXT_BYTES) + file.readline(MAX_PAGE_CHARS))

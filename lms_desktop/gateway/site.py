@@ -3,7 +3,8 @@
 The page runs this installation's own modules. `python.bin` concatenates them with their dependencies and the
 standard library, and `python.json` lists their paths and sizes. They are bytecode if `precompile` can run,
 and otherwise sources. `languages/` has such a pair for each language's catalogue and locale data, so that a
-device downloads only its own. Installers contain a finished site.
+device downloads only its own. `optional/` has one for chardet, which a device downloads when it first shows a
+file that is not Unicode. Installers contain a finished site.
 """
 
 import base64
@@ -38,7 +39,16 @@ SITE_VARIABLE: Final = "LMS_DESKTOP_WEB_SITE"
 
 _PACKAGE: Final = Path(__file__).parents[1]
 _LAB_ONLY: Final = re.compile(r"(_resources|backup|cli|demo|doctor|gateway|import_export|node|tutor|views)/")
-_LIBRARIES: Final = ("babel", "markdown-it-py", "mdurl", "pathspec", "tzdata", "webvtt-py")
+_LIBRARIES: Final = (
+    "babel",
+    "chardet",
+    "markdown-it-py",
+    "mdurl",
+    "natsort",
+    "pathspec",
+    "tzdata",
+    "webvtt-py",
+)
 _RESOURCES: Final = ("locales.tsv", "translations/*/*/messages.mo", "tutor/*.txt", "words.txt")
 _MESSAGES: Final = {
     "loading": N_("Loading ... The first visit takes longer."),
@@ -168,9 +178,8 @@ def _installed_files() -> Files:
     for library in _LIBRARIES:
         for path in importlib.metadata.files(library) or ():
             is_other_locale = path.match("locale-data/*.dat") and path.stem not in locales
-            if not (
-                is_other_locale or path.suffix == ".pyc" or path.parts[0] == ".." or path.name == "RECORD"
-            ):
+            is_compiled = path.suffix in (".pyc", ".pyd", ".so")  # chardet also has the sources of these
+            if not (is_other_locale or is_compiled or path.parts[0] == ".." or path.name == "RECORD"):
                 files[f"python/{path.as_posix()}"] = path.read_binary()
     return files
 
@@ -215,6 +224,8 @@ def _brotli_copies(files: Files, precompiler: Precompiler) -> Files:
 
 
 def _bundle_name(path: str) -> str:
+    if path.startswith("python/chardet"):
+        return "optional/chardet"
     match = re.match(r"python/(?:resources/translations|babel/locale-data)/(\w+)", path)
     language = find_language(match[1]) if match else None
     return "python" if language in (None, SOURCE_LANGUAGE) else f"languages/{language}"

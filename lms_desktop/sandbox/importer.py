@@ -16,9 +16,10 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.code_tests import CaseKind, CodeTest, is_program, is_query
 from lms_desktop.assessment.output_comparison import Comparison
-from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.i18n import _
 from lms_desktop.sandbox.layout import absent_modules, find_script, imported_modules, referenced_paths
+from lms_desktop.text.encoding import decode_text
+from lms_desktop.text.words import natural_key
 
 
 def _words(pattern: str) -> re.Pattern[str]:
@@ -108,7 +109,7 @@ class _Importer:
     def __init__(self, files: Mapping[str, bytes], script: str) -> None:
         self._files = files
         self._script = script
-        self._texts = {name: decode_text(files[name]) or "" for name in sorted(files, key=_natural_order)}
+        self._texts = {name: decode_text(files[name]) or "" for name in sorted(files, key=natural_key)}
         self._references = {
             name: referenced_paths(text) for name, text in self._texts.items() if name.endswith(".py")
         }
@@ -586,7 +587,3 @@ def _copied_from(name: str) -> str:
 
 def _is_hidden(name: str) -> bool:
     return bool(_HIDDEN_NAME.search(name))
-
-
-def _natural_order(name: str) -> str:
-    return re.sub(r"\d+", lambda digits: digits[0].zfill(9), name)

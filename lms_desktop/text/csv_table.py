@@ -1,4 +1,4 @@
-"""Read CSV files exported by spreadsheets, detecting the delimiter and UTF-8 or UTF-16 encoding."""
+"""Read CSV files exported by spreadsheets, detecting the delimiter and the encoding."""
 
 import csv
 import io
@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from lms_desktop.i18n import _
+from lms_desktop.text.encoding import decode_bytes, find_encoding
 
 MAX_BYTES: Final = 4_000_000
 SAMPLE_CHARS: Final = 20_000  # used to detect the delimiter
@@ -16,10 +17,6 @@ _NO_DELIMITER: Final = "\x1f"  # never occurs in text, so each line is one cell
 
 class CsvFormatError(ValueError):
     """The CSV file cannot be read. The message is user-facing."""
-
-
-class CsvEncodingError(CsvFormatError):
-    """The file is neither UTF-8 nor UTF-16."""
 
 
 def read_columns(data: bytes, required: str, *optional: str) -> list[tuple[str, ...]]:
@@ -68,7 +65,14 @@ def read_rows(data: bytes, max_bytes: int = MAX_BYTES) -> Iterator[tuple[int, li
     Raises:
         CsvFormatError: The file is too large, wrongly encoded or malformed.
     """
-    for line, cells in number_rows(csv_reader(decode_csv(data, max_bytes), has_header=True)):
+    if len(data) > max_bytes:
+        raise CsvFormatError(
+            _("The file is larger than {limit} MB. Choose a smaller CSV file.").format(
+                limit=max_bytes // 1000000
+            )
+        )
+    text = decode_bytes(data, find_csv_encoding(data))
+    for line, cells in number_rows(csv_reader(text, has_header=True)):
         yield line, [" ".join(cell.split()) for cell in cells]
 
 
@@ -91,24 +95,18 @@ def number_rows(reader: Any) -> Iterator[tuple[int, list[str]]]:
         start_line = reader.line_num + 1
 
 
-def decode_csv(data: bytes, max_bytes: int) -> str:
-    """Decode UTF-8 or UTF-16. Raises `CsvEncodingError`, or `CsvFormatError` if the file is too large."""
-    if len(data) > max_bytes:
-        raise CsvFormatError(
-            _("The file is larger than {limit} MB. Choose a smaller CSV file.").format(
-                limit=max_bytes // 1000000
-            )
-        )
-    encoding = "utf-16" if data.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig"
-    try:
-        return data.decode(encoding)
-    except UnicodeDecodeError as error:
-        line = error.object.count(b"\n", 0, error.start) + 1
-        raise CsvEncodingError(
-            _("Line {line} is not UTF-8 text. Save the spreadsheet as “CSV UTF-8” and try again.").format(
-                line=line
-            )
-        ) from error
+def find_csv_encoding(data: bytes) -> str:
+    """Like `find_encoding`, but raise `CsvFormatError` for damaged Unicode or a file that is not text."""
+    encoding = find_encoding(data)
+    is_unicode = encoding.startswith("utf")
+    if is_unicode or b"\0" in data:
+        try:
+            data.decode(encoding if is_unicode else "utf-8")
+        except UnicodeDecodeError as error:
+            line = error.object.count(b"\n", 0, error.start) + 1
+            message = _("Line {line} is not UTF-8 text. Save the spreadsheet as “CSV UTF-8” and try again.")
+            raise CsvFormatError(message.format(line=line)) from error
+    return encoding
 
 
 def csv_reader(text: str, *, has_header: bool = False) -> Any:

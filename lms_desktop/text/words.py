@@ -7,6 +7,9 @@ from functools import cache
 from itertools import pairwise
 from typing import Final
 
+from natsort import natsort_key
+from natsort.utils import NatsortOutType
+
 from lms_desktop.resources import resource
 from lms_desktop.text.folding import fold_text
 
@@ -16,6 +19,8 @@ LETTERS: Final = r"(?:[^\W\d_]|[\u064b-\u065f\u0900-\u0963\u0980-\u0dff])+"
 _WORD: Final = re.compile(rf"{LETTERS}(?:['’]{LETTERS})?|\d+")
 _MIN_STEM_LENGTH: Final = 3
 
+NaturalKey = tuple[NatsortOutType, str]
+
 
 def read_resource_lines(name: str) -> tuple[str, ...]:
     """Return the lines of a file in resources/tutor, excluding comments and blank lines."""
@@ -23,9 +28,9 @@ def read_resource_lines(name: str) -> tuple[str, ...]:
     return tuple(line for line in text.splitlines() if line and not line.startswith("#"))
 
 
-def natural_key(text: str) -> str:
-    """Return a sort key that ignores case and accents, and puts "Unit 2" before "Unit 10"."""
-    return re.sub(r"\d+", lambda number: number[0].zfill(6), fold_text(text))
+def natural_key(text: str) -> NaturalKey:
+    """Return a sort key that puts "Unit 2" before "unit 10". Case and accents only break ties."""
+    return natsort_key(fold_text(text)), text
 
 
 def split_words(text: str) -> list[str]:

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import logging
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal
@@ -73,6 +73,7 @@ class App:
         folder: For temporary files.
         on_event: Receives each event's name and detail: "status" with a `DeviceStatus`, "paired", "changed",
             "uploads", and those that screens emit.
+        install_library: Fetches one of the site's optional libraries, so that it can be imported.
     """
 
     def __init__(
@@ -83,6 +84,7 @@ class App:
         folder: Path,
         on_event: Callable[[str, object], None],
         photos: PhotoEditor,
+        install_library: Callable[[str], Awaitable[None]],
     ) -> None:
         self.status = DeviceStatus("connecting")
         self.screens = ScreenCache(storage)
@@ -96,6 +98,7 @@ class App:
         self.new_replies: dict[int, float] = {}
         """When each reply in a discussion was last shown as unread, in monotonic seconds."""
         self.photos = photos
+        self.install_library = install_library
         self.scans: dict[bytes, bytes] = {}
         """Recently viewed scans of paper tests, by manifest hash. They are never stored on the device."""
         self.scan_lock = asyncio.Lock()

@@ -8,10 +8,12 @@ to the page     {id, result}, {id, progress}, {id, error}, {event, detail}
 import asyncio
 import gc
 import importlib
+import importlib.util
 import inspect
 import logging
 import pkgutil
 import random
+import sys
 import tempfile
 from collections.abc import Awaitable, Mapping, Sequence
 from pathlib import Path
@@ -131,6 +133,27 @@ class BrowserPhotoEditor:
             return None
 
 
+class BrowserLibraries:
+    """Adds the site's optional libraries to Python's library folder."""
+
+    def __init__(self) -> None:
+        self._lock = asyncio.Lock()  # Several previews may need a library at once.
+
+    async def install(self, name: str) -> None:
+        async with self._lock:
+            if importlib.util.find_spec(name):
+                return
+            try:
+                await asyncio.shield(js.installLibrary(name))
+            except JsException as error:
+                log.warning("%s could not be fetched: %s", name, error)
+                raise NodeUnreachableError(
+                    _("A part of this page could not be downloaded."),
+                    hint=_("Open the file when you have a connection."),
+                ) from error
+            sys.path_importer_cache.clear()  # invalidate_caches() needs modules that the site leaves out.
+
+
 class PageBridge:
     """Runs the page's calls. "due.load" is `load(app, **parameters)` in `screens/due.py`."""
 
@@ -143,6 +166,7 @@ class PageBridge:
             Path(tempfile.gettempdir()),
             lambda name, detail: _post(event=name, detail=detail),
             BrowserPhotoEditor(),
+            BrowserLibraries().install,
         )
         self._calls: dict[int, asyncio.Task[None]] = {}
         self._running: asyncio.Task[None] | None = None

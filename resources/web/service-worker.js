@@ -5,8 +5,8 @@ const PREFIX = `site ${registration.scope} `;
 const CACHE = PREFIX + RELEASE.version;
 const LANGUAGE = new URL(location).searchParams.get("language");
 
-/** Of the language packs, keep only the reader's. */
-const isNeeded = ([path]) => !path.startsWith("languages/") || path.startsWith(`languages/${LANGUAGE}`);
+/** Of the language packs, keep only the reader's. An optional library is kept once it has been used. */
+const isNeeded = ([path]) => !/^(languages|optional)\//.test(path) || path.startsWith(`languages/${LANGUAGE}`);
 
 async function install() {
   // The hashes make the installation fail, and be repeated later, if the host has only part of the release.
@@ -26,7 +26,13 @@ async function activate() {
 
 async function respond(request) {
   const url = request.url.split(/[?#]/)[0].replace(/\/index\.html$/, "/");
-  return (await caches.match(url, { cacheName: CACHE, ignoreVary: true })) ?? fetch(request);
+  const cached = await caches.match(url, { cacheName: CACHE, ignoreVary: true });
+  if (cached) return cached;
+  const response = await fetch(request);
+  if (response.ok && url.startsWith(`${registration.scope}optional/`)) {
+    await (await caches.open(CACHE)).put(url, response.clone()).catch(console.warn);
+  }
+  return response;
 }
 
 addEventListener("install", (event) => event.waitUntil(install()));

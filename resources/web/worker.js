@@ -92,7 +92,10 @@ async function saveSnapshot(key, snapshot) {
   await (await caches.open(SNAPSHOTS)).put(key, new Response(snapshot));
 }
 
-const connect = (pyodide) => pyodide.pyimport("lms_desktop.web.browser").PageBridge();
+function connect(pyodide) {
+  globalThis.installLibrary = async (name) => install(pyodide.FS, (await loadBundle(`optional/${name}`)).files);
+  return pyodide.pyimport("lms_desktop.web.browser").PageBridge();
+}
 
 async function start() {
   const [library, pack] = await Promise.all([loadBundle("python"), loadLanguage(), sodium.ready]);

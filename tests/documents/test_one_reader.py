@@ -20,9 +20,9 @@ from lms_desktop.documents.office.package import OfficePackage
 from lms_desktop.documents.office.reader import read_sections
 from lms_desktop.documents.preview.content import RichText
 from lms_desktop.documents.preview.decoders import decode_content
-from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.import_export.questions.typed.sources import TypedSource
 from lms_desktop.text.csv_table import CsvFormatError
+from lms_desktop.text.encoding import decode_text
 from lms_desktop.text.html_parser import parse_html
 from lms_desktop.text.markdown import list_marker
 from lms_desktop.tutor.ingest.assignment_tasks import find_referenced_task, parse_tasks

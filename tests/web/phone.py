@@ -5,6 +5,7 @@ Tests can fill its storage and cut its connection at a chosen request.
 
 import asyncio
 import contextlib
+import importlib
 import random
 from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass, field
@@ -76,6 +77,7 @@ class Phone:
             self.home.folder,
             lambda *_event: None,
             PillowEditor(),
+            lambda name: asyncio.to_thread(importlib.import_module, name),
         )
         app.wake(link)
         running = asyncio.create_task(app.run())

@@ -56,6 +56,7 @@ def test_every_module_that_the_page_can_import_is_shipped(site: Path) -> None:
     ours = [name for name in shipped if name.startswith("lms_desktop/")]
 
     assert builder.has_bytecode(site)
+    assert not any(name.startswith("chardet") for name in shipped)
     assert {"pdb.py", "lms_desktop/app.py"} <= left_out
     assert [(name, path) for name in ours for path in imported_paths(ROOT / name) if path in left_out] == []
 
@@ -106,6 +107,33 @@ async def test_modules_that_are_imported_on_demand_work(
             await page.go_back()
         await page.get_by_role("link", name=recording.name).click()
         await expect(page.locator("audio")).to_have_js_property("textTracks.0.cues.0.text", "Bonjour")
+
+
+@async_test
+async def test_chardet_is_fetched_only_for_a_file_that_needs_it(
+    classroom: Classroom, gateway: GatewayProcess, tmp_path: Path
+) -> None:
+    texts = {"utf-8": "Un été à 5 €", "cp1256": "يتبخر الماء من البحر", "gb18030": "请检查答案的符号"}
+    for encoding, text in texts.items():
+        (tmp_path / f"{encoding}.txt").write_text(text, encoding)
+    paths = [tmp_path / f"{encoding}.txt" for encoding in texts]
+    sent = await add_material(
+        classroom.instructor, course=classroom.course, content=Material("Notes"), paths=paths
+    )
+    await enable_gateway(classroom.admin, gateway.url)
+    async with open_phone(tmp_path / "profile") as phone:
+        page = await phone.new_page()
+        await page.goto((await offer_pairing(classroom.students[0], label="Phone")).url)
+        await wait_for_status(page, "online")
+        await page.evaluate("navigator.serviceWorker.ready")
+        await page.reload()  # so that the service worker sees every request of Python's worker
+        await page.goto(f"{gateway.url}/#/material/{sent.record_id}")
+        for encoding, text in texts.items():
+            await page.get_by_role("link", name=f"{encoding}.txt").click()
+            await expect(page.locator(".lines")).to_have_text(text)
+            is_kept = await page.evaluate("caches.match('optional/chardet.bin').then(Boolean)")
+            assert is_kept == (encoding != "utf-8")
+            await page.go_back()
 
 
 @pytest.mark.slow

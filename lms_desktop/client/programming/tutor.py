@@ -4,9 +4,9 @@ from lms_desktop.assessment.code_tests import CaseKind
 from lms_desktop.client.files.local_autosaves import SavedText
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.tutor import question_autosave_names
-from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.i18n import _
 from lms_desktop.sandbox.autograder import CaseResult, CaseStatus
+from lms_desktop.text.encoding import decode_text
 from lms_desktop.text.tracebacks import find_traceback
 from lms_desktop.trust.tutor_messages import MAX_ATTACHED_TEXT_LENGTH
 

@@ -1,12 +1,11 @@
 """Reads sheets from CSV files, workbooks, HTML tables and the clipboard. The functions block."""
 
-import codecs
 import csv
 import io
 import re
 import zipfile
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from itertools import islice
 from pathlib import Path
 
@@ -14,9 +13,9 @@ from lms_desktop.client.errors import InvalidFileError, InvalidInputError, file_
 from lms_desktop.client.files.csv_export import formula_escapes
 from lms_desktop.client.tables.sheet import HEADING_SEARCH_ROWS, MAX_COLUMNS, MAX_ROWS, Sheet, fill_down
 from lms_desktop.documents.office.conversion import OLE_SIGNATURE, NumberedRow, read_cells
-from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.i18n import N_, _
-from lms_desktop.text.csv_table import CsvEncodingError, CsvFormatError, csv_reader, decode_csv, number_rows
+from lms_desktop.text.csv_table import CsvFormatError, csv_reader, find_csv_encoding, number_rows
+from lms_desktop.text.encoding import decode_bytes, decode_text
 
 MAX_FILE_BYTES = 20_000_000
 MAX_UNPACKED_BYTES = 100_000_000
@@ -28,12 +27,17 @@ _WORKBOOK_PROBLEMS = {
     "damaged": _DAMAGED,
     "password": N_("This workbook has a password. Save a copy without one."),
 }
-_LEGACY_ENCODINGS = (  # codec, ISO 15924 script, title
-    ("cp1252", "Latn", N_("Western (Windows)")),
-    ("cp1256", "Arab", N_("Arabic (Windows)")),
-    ("cp850", "Latn", N_("Western (DOS)")),
-    ("mac_roman", "Latn", N_("Western (Mac)")),
-)
+_LEGACY_ENCODINGS = {  # codec: ISO 15924 script, title
+    "cp1252": ("Latn", N_("Western (Windows)")),
+    "cp1256": ("Arab", N_("Arabic (Windows)")),
+    "cp850": ("Latn", N_("Western (DOS)")),
+    "mac_roman": ("Latn", N_("Western (Mac)")),
+    "cp1251": ("Cyrl", N_("Cyrillic (Windows)")),
+    "gb18030": ("Hans", N_("Chinese (Windows)")),
+    "cp932": ("Jpan", N_("Japanese (Windows)")),
+    "cp949": ("Kore", N_("Korean (Windows)")),
+    "cp874": ("Thai", N_("Thai (Windows)")),
+}
 """The encodings that Excel's non-Unicode CSV formats use. None of them supports Devanagari."""
 
 
@@ -95,7 +99,7 @@ def read_sheets(name: str, data: bytes, script: str = "") -> list[Sheet]:
     """Return a file's visible, non-blank sheets. There is at least one, and none has headings yet.
 
     A CSV file that is not Unicode gives one sheet for each encoding that it could have, for the user to
-    choose from. Those for `script` (ISO 15924) come first.
+    choose from. The detected one comes first, and then those for `script` (ISO 15924).
 
     Raises:
         CsvFormatError: The file is damaged, empty, too large, in another format or has a password.
@@ -142,15 +146,21 @@ def limit_rows(source: Iterable[NumberedRow]) -> tuple[NumberedRow, ...]:
 
 
 def _read_csv(name: str, data: bytes, script: str) -> list[Sheet]:
-    try:
-        return [Sheet(name, _parse_csv(decode_csv(data, MAX_FILE_BYTES)))]
-    except CsvEncodingError:
-        if data.startswith(codecs.BOM_UTF8) or b"\0" in data:  # damaged Unicode, or not text
-            raise
-    return [
-        Sheet(_(title), _parse_csv(data.decode(codec, "replace")), codec=codec)
-        for codec, _script, title in sorted(_LEGACY_ENCODINGS, key=lambda encoding: encoding[1] != script)
-    ]
+    detected = find_csv_encoding(data)
+    if detected not in _LEGACY_ENCODINGS:
+        return [Sheet(name, _parse_csv(decode_bytes(data, detected)))]
+    others = [codec for codec in _LEGACY_ENCODINGS if codec != detected]
+    others.sort(key=lambda codec: _LEGACY_ENCODINGS[codec][0] != script)
+    sheets = [_read_in_encoding(data, detected)]
+    for codec in others:
+        with suppress(CsvFormatError):  # A wrong double-byte encoding can swallow a quotation mark.
+            sheets.append(_read_in_encoding(data, codec))
+    return sheets
+
+
+def _read_in_encoding(data: bytes, codec: str) -> Sheet:
+    _script, title = _LEGACY_ENCODINGS[codec]
+    return Sheet(_(title), _parse_csv(decode_bytes(data, codec)), codec=codec)
 
 
 def _parse_csv(text: str) -> tuple[NumberedRow, ...]:

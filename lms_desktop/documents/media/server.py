@@ -27,8 +27,8 @@ from lms_desktop.documents.media.messages import (
     PlayerState,
     VideoFrame,
 )
-from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.system.pipe_server import serve_requests
+from lms_desktop.text.encoding import decode_text
 from lms_desktop.text.subtitles import Cue, parse_cues
 
 MAX_WAIT_MS = 100

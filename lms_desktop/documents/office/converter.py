@@ -28,7 +28,6 @@ from lms_desktop.documents.office.conversion import (
 from lms_desktop.documents.office.numbering import write_labels_as_text
 from lms_desktop.documents.office.package import OfficePackage
 from lms_desktop.documents.office.reader import paginate, read_sections, read_worksheets
-from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.documents.text.layout import CELL_MARK, TEXT_ATTACHMENT, without_code_marks
 from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.resources import resource
@@ -36,6 +35,7 @@ from lms_desktop.system.limited_process import WALL_CLOCK_FACTOR
 from lms_desktop.system.subprocesses import (
     run_subprocess,
 )
+from lms_desktop.text.encoding import decode_text
 
 _LEGACY_SIGNATURES: Final = (OLE_SIGNATURE, rb"{\rtf")  # Word also saves RTF as .doc
 # No macros and no linked content. Any remaining request goes to a proxy that does not exist.

@@ -29,9 +29,9 @@ from lms_desktop.documents.office.package import (
     column_spans,
     is_encrypted_ooxml,
 )
-from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.documents.text.layout import without_code_marks
 from lms_desktop.documents.text.markup import read_visible
+from lms_desktop.text.encoding import decode_text
 from lms_desktop.text.html_parser import parse_html
 from lms_desktop.text.html_styles import apply_styles, read_count
 

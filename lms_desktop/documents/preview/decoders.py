@@ -44,10 +44,10 @@ from lms_desktop.documents.preview.messages import (
 )
 from lms_desktop.documents.preview.sanitizer import render_html, render_markdown
 from lms_desktop.documents.preview.svg import rasterize_svg
-from lms_desktop.documents.text.encoding import decode_file
 from lms_desktop.documents.text.markup import hidden_cell_parts
 from lms_desktop.file_types import LEXERS, FileType, file_extension, file_type
 from lms_desktop.text.csv_table import csv_reader
+from lms_desktop.text.encoding import decode_file
 from lms_desktop.text.prose import as_prose
 
 MAX_INPUT_BYTES: Final = 30_000_000

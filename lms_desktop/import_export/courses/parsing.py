@@ -10,15 +10,16 @@ from urllib.parse import unquote
 
 from lxml import etree
 
-from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.i18n import _, current_language
 from lms_desktop.import_export.courses.model import CourseFileError
 from lms_desktop.import_export.courses.package import Package
 from lms_desktop.import_export.questions.xml_tree import Element, child_text
 from lms_desktop.school.limits import MAX_TITLE_LENGTH
 from lms_desktop.school.schema import FORBIDDEN_CHARACTERS
+from lms_desktop.text.encoding import UNICODE_ENCODINGS, decode_bytes, find_encoding
 from lms_desktop.text.html_to_markdown import html_to_markdown
 from lms_desktop.text.markdown import content_to_html
+from lms_desktop.text.words import NaturalKey, natural_key
 
 EMPTY: Final[Element] = etree.Element("empty")
 """Stands for an optional element or document that is absent."""
@@ -46,13 +47,12 @@ def read_xml(package: Package, name: str) -> Element:
 
 
 def read_text(package: Package, name: str) -> str:
-    """Decode a file as UTF-8, or else in the encoding that it declares. Raises `CourseFileError`."""
+    """Decode a text file. Raises `CourseFileError`."""
     data = package.read(name)
-    with suppress(UnicodeDecodeError):
-        return data.decode("utf-8-sig")
-    if (text := decode_text(data)) is None:
+    encoding = find_encoding(data)
+    if encoding not in UNICODE_ENCODINGS and b"\0" in data:
         raise CourseFileError(_("The file cannot be read."), location=name)
-    return text
+    return decode_bytes(data, encoding)
 
 
 def child(element: Element, path: str) -> Element:
@@ -90,10 +90,10 @@ def url_path(url: str, folder: str = "") -> str:
     return posixpath.normpath(posixpath.join(folder, path))
 
 
-def natural_order(name: str) -> list[list[str]]:
+def natural_order(name: str) -> tuple[list[NaturalKey], NaturalKey]:
     """Sort "Week 2" before "Week 10", and a folder's files before its subfolders."""
-    *folders, file = re.sub(r"\d+", lambda digits: digits[0].zfill(12), name.casefold()).split("/")
-    return [folders, [file]]
+    *folders, file = map(natural_key, name.split("/"))
+    return folders, file
 
 
 def plain_text(html: str) -> str:

@@ -8,7 +8,7 @@ from typing import Final
 
 from lms_desktop.protocol.tutor import Document
 from lms_desktop.text.course_references import Reference, parse_reference
-from lms_desktop.text.words import natural_key
+from lms_desktop.text.words import NaturalKey, natural_key
 from lms_desktop.tutor.ingest.chunking import Passage
 
 _NUMBERED_HEADING: Final = re.compile(
@@ -116,5 +116,5 @@ def _rows_under_heading(wanted: Reference, part: Part, passages: Sequence[Passag
     return tuple(rows)
 
 
-def _natural_key(document: Document) -> str:
-    return natural_key(f"{document.section}\0{document.title}")
+def _natural_key(document: Document) -> tuple[NaturalKey, NaturalKey]:
+    return natural_key(document.section), natural_key(document.title)

@@ -31,9 +31,9 @@ from lms_desktop.client.submissions.student_assignment import (
     load_released_annotations,
 )
 from lms_desktop.client.submissions.submit import open_own_submission
-from lms_desktop.documents.text.encoding import decode_file, decode_text
 from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.i18n import _
+from lms_desktop.text.encoding import decode_file
 from lms_desktop.text.markdown import IMAGE_URL
 from lms_desktop.text.prose import as_prose
 from lms_desktop.text.subtitles import parse_cues
@@ -335,7 +335,7 @@ async def preview(app: App, *, files: str, index: str, position: str, progress: 
             "marks": [(mark.page, draw_annotation(number, mark)) for number, mark in marks],
         }
         return h("div.pages", file=source)
-    if (text := decode_file(file.name, data)) is None:
+    if (text := await _decode(app, file.name, data)) is None:
         return banner(unavailable)
     if isinstance(reader.remote, MarkdownPageFiles):
         return card("", rich_text.render_content(text))
@@ -345,9 +345,20 @@ async def preview(app: App, *, files: str, index: str, position: str, progress: 
     return _lines(text, marks) if prose is None else render_answer(prose, marks)
 
 
+async def _decode(app: App, name: str, data: bytes) -> str | None:
+    try:
+        return decode_file(name, data)
+    except ModuleNotFoundError:
+        await app.install_library("chardet")
+        return decode_file(name, data)
+
+
 async def _load_tracks(reader: FileReader, recording: FileEntry) -> dict[str, list[tuple[int, int, str]]]:
     return {
-        name: [(start, end, escape(text)) for start, end, text in parse_cues(decode_text(data) or "")]
+        name: [
+            (start, end, escape(text))
+            for start, end, text in parse_cues(await _decode(reader.app, name, data) or "")
+        ]
         for name, data in (await read_subtitles(reader, recording.name)).items()
     }
 

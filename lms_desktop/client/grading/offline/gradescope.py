@@ -24,6 +24,7 @@ from lxml.html.defs import tags as html_tags
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.i18n import _, decimal_separator
 from lms_desktop.school.limits import MAX_TEXT_LENGTH
+from lms_desktop.text.encoding import decode_bytes
 from lms_desktop.text.markdown import escape_markdown
 
 RESULTS_FILE = "results.json"
@@ -128,14 +129,14 @@ def read_results(folder: Path) -> GraderResults:
         raise InvalidInputError(_("The results are too large."))
     try:
         # Real graders write NaN in extra data, raw line breaks in strings, and scores as strings.
-        document = json.loads(data.decode("utf-8-sig", "replace"), strict=False)
+        document = json.loads(decode_bytes(data), strict=False)
         results = msgspec.convert(document, GraderResults)
         _check_numbers(results)
     except (ValueError, RecursionError, msgspec.ValidationError) as error:
         reason = _shorten(str(error), _MAX_ERROR_LENGTH, " ")  # It can quote the results, and is logged.
         raise InvalidInputError(_("The results are malformed."), hint=reason) from error
     stdout = _read_start(folder / STDOUT_FILE, MAX_RESULTS_BYTES)
-    return msgspec.structs.replace(results, stdout=stdout.decode(errors="replace"))
+    return msgspec.structs.replace(results, stdout=decode_bytes(stdout))
 
 
 def _read_start(path: Path, size: int) -> bytes:

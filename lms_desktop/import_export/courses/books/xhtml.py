@@ -28,6 +28,7 @@ from lms_desktop.import_export.courses.staff_only import (
 )
 from lms_desktop.import_export.courses.trees import dedent, detach, new_element, prepend, text_of
 from lms_desktop.import_export.questions.xml_tree import Element, xml_characters
+from lms_desktop.text.encoding import decode_bytes
 from lms_desktop.text.html_blocks import svg_replacement
 from lms_desktop.text.html_parser import parse_html
 from lms_desktop.text.svg import include_definitions, svg_description
@@ -106,9 +107,7 @@ def _read_styles(package: Package, root: Element, member: str) -> str:
     """
     links = root.xpath("head/link[@rel='stylesheet']/@href")
     names = [url_path(resolve_url(link, member)) for link in links]
-    sheets = [
-        package.read(name, _MAX_CSS_BYTES).decode(errors="replace") for name in names if name in package
-    ]
+    sheets = [decode_bytes(package.read(name, _MAX_CSS_BYTES)) for name in names if name in package]
     css = "\n".join(sheets + root.xpath("head/style/text()"))
     return re.sub("@(charset|import|namespace)[^;]*;|</", "", css)
 

@@ -34,6 +34,7 @@ from lms_desktop.import_export.courses.quizzes import plan_quizzes
 from lms_desktop.import_export.questions.conversion import ConvertedItem
 from lms_desktop.import_export.questions.reader import QuizGroup
 from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.text.words import natural_key
 
 TITLE: Final = "OATutor"
 _PROBLEM_FILE: Final = re.compile(rf"{POOL}/(?P<problem>[^/]+)/(?:steps/(?P<step>[^/]+)/)?")
@@ -84,7 +85,7 @@ class OATutorCollection:
         steps: dict[str, set[str]] = defaultdict(set)
         for match in filter(None, map(_PROBLEM_FILE.match, self._files.names)):
             steps[match["problem"]].update([match["step"]] if match["step"] else [])
-        for name in sorted(steps, key=_natural_order):
+        for name in sorted(steps, key=natural_key):
             try:
                 content = self._files.read_json(f"{POOL}/{name}/{name}.json", OATutorProblem)
             except CourseFileError as error:
@@ -92,9 +93,7 @@ class OATutorCollection:
                 continue
             key = _LessonKey(content.course_name, content.lesson_id)
             if key in self._plans:
-                self._problems[key].append(
-                    ListedProblem(name, content, sorted(steps[name], key=_natural_order))
-                )
+                self._problems[key].append(ListedProblem(name, content, sorted(steps[name], key=natural_key)))
             else:
                 self._add_unlisted(name, _("It names no lesson of the collection."))
 
@@ -150,7 +149,3 @@ class OATutorCollection:
 def _lesson_title(lesson: OATutorLesson) -> str:
     """Return a lesson's whole title, which OATutor splits after the second word into `name` and `topics`."""
     return clean_title(f"{lesson.name} {lesson.topics}")
-
-
-def _natural_order(name: str) -> str:
-    return re.sub("[0-9]+", lambda number: number[0].zfill(10), name)
