@@ -101,8 +101,16 @@ def check_setup(options: argparse.Namespace) -> None:
                 sys.exit(f"Students' code could read {secret}. Move it out of {path}.")
     if not (options.grader / "run_autograder").is_file():
         sys.exit(f"There is no run_autograder in {options.grader}. Unzip the grader there.")
+    check_sandbox(options)
+
+
+def check_sandbox(options: argparse.Namespace) -> None:
+    """Exit if this computer cannot start a sandbox."""
     if shutil.which("bwrap") is None or subprocess.call(sandbox_command(options, {}, "true")):
-        sys.exit("The sandbox cannot start. Install bubblewrap 0.8 or later, and allow user namespaces.")
+        sys.exit(
+            "The sandbox cannot start. Install bubblewrap 0.8 or later, and allow user namespaces. On Ubuntu "
+            '24.04, enable the AppArmor profile bwrap-userns-restrict: see "Use your own grader" in Help.'
+        )
 
 
 def fingerprint(options: argparse.Namespace) -> str:
@@ -138,7 +146,10 @@ def pipe_into(file: IO[bytes], size: int) -> "subprocess.Popen[bytes]":
 
 
 def grade(options: argparse.Namespace, files: Path, metadata: dict[str, Any], target: Path) -> str:
-    """Run the grader, save its output in `target`, and return why it failed, or ""."""
+    """Run the grader, save its output in `target`, and return why it failed, or "".
+
+    Raises OSError if this computer could not store the output, which is not the student's fault.
+    """
     metadata_file = target / "submission_metadata.json"
     metadata_file.write_text(json.dumps(metadata), "utf-8")
     # Programs look up their user's name and home. The computer's own file lists other people.
@@ -148,8 +159,8 @@ def grade(options: argparse.Namespace, files: Path, metadata: dict[str, Any], ta
     inputs[metadata_file.name] = metadata_file
     command = sandbox_command(options, inputs, HARNESS)
     with tempfile.TemporaryFile(dir=target) as results, tempfile.TemporaryFile(dir=target) as log:
-        try:
-            with pipe_into(results, MAX_RESULTS_BYTES) as out, pipe_into(log, MAX_LOG_BYTES) as err:
+        with pipe_into(results, MAX_RESULTS_BYTES) as out, pipe_into(log, MAX_LOG_BYTES) as err:
+            try:
                 status = subprocess.call(
                     command,
                     stdin=subprocess.DEVNULL,
@@ -157,7 +168,11 @@ def grade(options: argparse.Namespace, files: Path, metadata: dict[str, Any], ta
                     stderr=err.stdin,
                     timeout=options.seconds,
                 )
-        except subprocess.TimeoutExpired:
+            except subprocess.TimeoutExpired:
+                status = None
+        if out.returncode or err.returncode:
+            raise OSError(f"The grader's output could not be stored in {target}. The disk may be full")
+        if status is None:
             return f"The grader did not end within {options.seconds} seconds."
         log.seek(0)
         (target / "stdout").write_bytes(log.read())
@@ -173,6 +188,15 @@ def grade(options: argparse.Namespace, files: Path, metadata: dict[str, Any], ta
     return ""
 
 
+def delete_other_files(submission: dict[str, Any]) -> None:
+    """Delete whatever is in a submission's folder but was not submitted."""
+    folder = Path(submission["folder"])
+    submitted = {folder / name for name in submission["files"]}
+    for path in list(folder.rglob("*")):
+        if path not in submitted and (path.is_symlink() or not path.is_dir()):
+            path.unlink()
+
+
 def grade_new(options: argparse.Namespace, assignment: dict[str, Any]) -> int:
     """Grade each submission that this grader has not yet tried, and return how many there were."""
     grader = fingerprint(options)
@@ -186,7 +210,9 @@ def grade_new(options: argparse.Namespace, assignment: dict[str, Any]) -> int:
         if student.exists():
             shutil.rmtree(student)
         target.mkdir(parents=True)
+        delete_other_files(submission)
         if failure := grade(options, Path(submission["folder"]), describe(assignment, submission), target):
+            check_sandbox(options)  # If the computer is at fault, the student is graded by the next run.
             print(f"{submission['username']}: {failure}", flush=True)
             with (target / "stdout").open("a", encoding="utf-8") as log:
                 print(failure, file=log)
@@ -218,14 +244,23 @@ def lms_command(options: argparse.Namespace, action: str, folder: str) -> list[s
     return ["lms-desktop", "grading", action, *arguments, "--credentials", str(options.credentials)]
 
 
+def download(options: argparse.Namespace) -> tuple[int, dict[str, Any]]:
+    """Fetch new submissions, and return the exit status and the result. Exit if that fails altogether."""
+    command = [*lms_command(options, "download", "submissions"), "--json"]
+    process = subprocess.run(command, stdout=subprocess.PIPE, check=False)
+    if process.returncode not in (0, INCOMPLETE):
+        sys.exit(process.returncode)
+    return process.returncode, json.loads(process.stdout)["result"]
+
+
 def run(options: argparse.Namespace) -> int:
     """Download, grade and import. Return the exit status of the step that had a problem, or 0."""
-    command = [*lms_command(options, "download", "submissions"), "--json"]
-    download = subprocess.run(command, stdout=subprocess.PIPE, check=False)
-    if download.returncode not in (0, INCOMPLETE):
-        return download.returncode
-    assignment = json.loads(download.stdout)["result"]
+    download_status, assignment = download(options)
     claim_work_folder(options.work, assignment["assignment"])
+    if changed := [problem["folder"] for problem in assignment["problems"] if "folder" in problem]:
+        for folder in changed:
+            shutil.rmtree(folder)
+        download_status, assignment = download(options)
     for problem in assignment["problems"]:
         print(f"{problem['name']}: {problem['message']}")
     print(f"Newly graded: {grade_new(options, assignment)}", flush=True)
@@ -235,7 +270,7 @@ def run(options: argparse.Namespace) -> int:
     status = subprocess.call(command)
     if status in (0, INCOMPLETE):
         delete_old(options.work, assignment)
-    return status or download.returncode
+    return status or download_status
 
 
 def main() -> int:

@@ -376,3 +376,19 @@ def test_an_assistant_reaches_only_their_group(shell: Shell) -> None:
     for user in ("student", "admin"):
         grading(shell, "download", "other", user=user, status=5)
         grading(shell, "import", "results", user=user, status=5)
+
+
+def test_a_changed_file_is_not_listed_as_the_submission(shell):
+    room = shell.room
+    for student in room.students:
+        hand_in(room, student, "main.c", "int main(void) { return 0; }")
+    grading(shell, "download", "work")
+    (path,) = Path("work").glob("*/*mia*/main.c")
+    path.write_text("int main")
+
+    result = grading(shell, "download", "work", status=9)
+
+    assert [each["username"] for each in result["submissions"]] == ["yusuf"]
+    (problem,) = result["problems"]
+    assert (problem["name"], "main.c" in problem["message"]) == ("Mia Larsen", True)
+    assert path.read_text() == "int main"

@@ -93,7 +93,7 @@ def write_grader(files: dict[str, str]) -> None:
         Path("grader", name).write_text(text)
 
 
-def run_grader(room: Classroom, *options: str, status: int = 0) -> str:
+def run_grader(room: Classroom, *options: str, status: int = 0, wrapper: tuple[str, ...] = ()) -> str:
     """Run the script with the system's Python, as the service does, and return what it printed."""
     program = Path("bin/lms-desktop").absolute()
     program.parent.mkdir(exist_ok=True)
@@ -107,7 +107,7 @@ def run_grader(room: Classroom, *options: str, status: int = 0) -> str:
         "grader",
     ]
     result = subprocess.run(
-        [*command, "--work", "work", "--credentials", "instructor", *options],
+        [*wrapper, *command, "--work", "work", "--credentials", "instructor", *options],
         env={**os.environ, "PATH": f"{program.parent}:{os.environ['PATH']}"},
         capture_output=True,
         text=True,
@@ -262,6 +262,46 @@ def test_the_sandbox_has_one_user_with_a_name_and_a_home(shell: Shell) -> None:
     hand_in(room, room.students[0], "main.sh", script + scoring(1))
     run_grader(room)
     assert Path("work/results/mia/1/stdout").read_text().split() == ["grader", "grader:/tmp"]
+
+
+def test_only_what_was_submitted_is_graded(shell):
+    room = shell.room
+    write_grader({"run_autograder": RUNS_THE_SUBMISSION})
+    hand_in(room, room.students[0], "main.sh", scoring(7))
+    run_grader(room)
+    (path,) = Path("work/submissions").rglob("main.sh")
+    path.write_text(scoring(0))
+    write_grader({"run_autograder": "#!/bin/sh\ncat submission/*.sh | sh\n"})
+    run_grader(room, "--release")
+    assert grade_of(room, room.students[0])[0] == 700
+
+    path.with_name("other.sh").write_text(scoring(0))
+    run_grader(room, "--release", "--seconds", "100")
+    assert grade_of(room, room.students[0])[0] == 700
+
+
+# Runs the runner twice on a disk of 1 MB. The first time, the grader's results do not fit.
+SMALL_DISK = """
+mkdir work && mount -t tmpfs -o size=1m tmpfs work || exit
+head -c 800000 /dev/zero > work/filler
+"$@" && exit 2
+rm work/filler
+"$@"
+"""
+
+
+def test_a_full_disk_stops_the_run_and_blames_nobody(shell):
+    unshare = ("unshare", "--mount", *(["--map-root-user"] if os.getuid() else []))
+    if subprocess.call([*unshare, "mount", "-t", "tmpfs", "tmpfs", "."]):
+        pytest.skip("cannot mount a small disk")
+    room = shell.room
+    write_grader({"run_autograder": RUNS_THE_SUBMISSION})
+    padding = "head -c 400000 /dev/zero | tr '\\0' ' ' >> results/results.json\n"
+    hand_in(room, room.students[0], "main.sh", scoring(7) + padding)
+    output = run_grader(room, "--release", wrapper=(*unshare, "sh", "-c", SMALL_DISK, "sh"))
+    assert "The disk may be full" in output
+    assert "mia:" not in output
+    assert grade_of(room, room.students[0])[0] == 700
 
 
 def test_a_work_folder_serves_one_assignment(shell: Shell) -> None:

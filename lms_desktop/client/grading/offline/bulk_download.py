@@ -84,12 +84,16 @@ class SavedSubmission:
 
     Attributes:
         renamed: The names of the files that were saved under another name, because theirs is not safe.
+        paths: Every file's, relative to `folder`.
+        modified: The paths of the files that were kept although they differ from what was submitted.
     """
 
     student: GradingRow
     version: SubmissionRow
     folder: Path
     renamed: tuple[str, ...]
+    paths: tuple[str, ...]
+    modified: tuple[str, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,16 +147,17 @@ async def download_submissions(
     target = await asyncio.to_thread(_assignment_folder, folder, grading_list)
     jobs, failed = await _plan_downloads(session, grading_list, target)
     written: list[Path] = []
-    skipped = modified = 0
+    modified: dict[int, list[str]] = {}  # paths by student
+    skipped = 0
     done = len(failed)
     total = len(jobs) + len(failed)
 
     async def download(job: _DownloadJob) -> None:
-        nonlocal skipped, modified, done
+        nonlocal skipped, done
         try:
             existing, edited = await _download_files(job, written.append)
             skipped += existing
-            modified += edited
+            modified[job.student.student] = edited
         except (CannotDecryptError, NodeRequestError) as error:
             failed[job.student.student] = str(error)
         done += 1
@@ -170,17 +175,21 @@ async def download_submissions(
     )
     names = {student.student: student.name for student in grading_list.rows}
     failures = tuple((names[student], reason) for student, reason in failed.items())
-    saved = tuple(_describe_saved(job) for job in jobs if job.student.student not in failed)
-    return DownloadResult(target, len(written), skipped, modified, missing, failures, saved)
+    complete = (job for job in jobs if job.student.student not in failed)
+    saved = tuple(_describe_saved(job, modified[job.student.student]) for job in complete)
+    modified_count = sum(map(len, modified.values()))
+    return DownloadResult(target, len(written), skipped, modified_count, missing, failures, saved)
 
 
-def _describe_saved(job: _DownloadJob) -> SavedSubmission:
+def _describe_saved(job: _DownloadJob, modified: list[str]) -> SavedSubmission:
     renamed = tuple(
         file.name
         for file, path in zip(job.submission.files, job.paths, strict=True)
         if unicodedata.normalize("NFC", file.name) != unicodedata.normalize("NFC", path)
     )
-    return SavedSubmission(job.student, job.submission.version, job.folder, renamed)
+    return SavedSubmission(
+        job.student, job.submission.version, job.folder, renamed, job.paths, tuple(modified)
+    )
 
 
 async def load_surnames(session: Session) -> dict[int, str]:
@@ -283,9 +292,10 @@ async def _plan_downloads(
     return jobs, failed
 
 
-async def _download_files(job: _DownloadJob, on_written: Callable[[Path], None]) -> tuple[int, int]:
-    """Write a student's missing files, and return the (skipped, modified) counts."""
-    skipped = modified = 0
+async def _download_files(job: _DownloadJob, on_written: Callable[[Path], None]) -> tuple[int, list[str]]:
+    """Write a student's missing files. Return how many existed, and the paths of those that were modified."""
+    skipped = 0
+    modified = []
     resumed = await asyncio.to_thread(job.folder.exists)
     for file, relative_path in zip(job.submission.files, job.paths, strict=True):
         path = job.folder / relative_path
@@ -293,7 +303,7 @@ async def _download_files(job: _DownloadJob, on_written: Callable[[Path], None])
             skipped += 1
         elif resumed and await asyncio.to_thread(_is_locally_modified, path):
             skipped += 1
-            modified += 1
+            modified.append(relative_path)
         else:
             await save_file(job.submission, file, job.folder.parent, f"{job.folder.name}/{relative_path}")
             on_written(path)
