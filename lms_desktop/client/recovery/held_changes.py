@@ -12,6 +12,7 @@ from typing import NamedTuple, TypeVar
 
 from msgspec.structs import replace
 
+from lms_desktop.assessment.items import option_letter
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import load_register, mark_label
 from lms_desktop.client.courses.course import get_assignment
@@ -46,6 +47,7 @@ from lms_desktop.school.grading.grades import (
 from lms_desktop.school.grading.regrade_requests import RegradeReply
 from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.outcomes import Outcome, outcome_message
+from lms_desktop.school.paper.decisions import ScriptDecision
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.quizzes.quiz_records import ExtraTime, QuizMark
 from lms_desktop.school.records import NO_BASE, RecordContent, RecordSave, list_records, record_label
@@ -285,6 +287,9 @@ def _describe(content: object) -> Iterator[tuple[str, str]]:  # noqa: C901
         case QuizMark():
             yield _("Points"), _format_optional(content.mark.points)
             yield _("Comment"), content.mark.comment
+        case ScriptDecision(decision):
+            marked = (index for index, option in enumerate(decision.options) if option in decision.chosen)
+            yield _("Answer"), ", ".join(map(option_letter, marked)) or _("No answer")
         case TermDraft():
             yield _("Grade"), content.override
             yield _("Comment"), content.comment

@@ -58,7 +58,8 @@ async def decide(scorer: QuizScorer, student: int, kind: str, text: str) -> None
     answer = await find_answer(scorer, student, kind)
     bubbles = answer.bubbles[0]
     texts = [option for _option_id, option in answer.prompt.fields[bubbles.group.field].displayed_options]
-    await scorer.save_decision(student, bubbles.decide([texts.index(text)] if text else []))
+    attempt = (await scorer.load()).counted(student)
+    await scorer.save_decision(attempt, bubbles.decide([texts.index(text)] if text else []))
 
 
 async def give_points(scorer: QuizScorer, student: int, kind: str, points: int, comment: str = "") -> None:

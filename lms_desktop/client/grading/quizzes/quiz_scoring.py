@@ -31,7 +31,7 @@ from lms_desktop.assessment.grading_scheme import LatePolicy
 from lms_desktop.assessment.item_analysis import ItemStatistics, analyse_items
 from lms_desktop.assessment.items import ItemReview
 from lms_desktop.assessment.paper.responses import BubbleDecision
-from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.prompts import MAX_PARTS, Response
 from lms_desktop.assessment.quiz import QuizKey, QuizSettings
 from lms_desktop.assessment.rubrics import (
     AttemptScore,
@@ -53,6 +53,7 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.grading.grade_drafts import update_grade_drafts
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
+from lms_desktop.client.grading.quizzes.mark_versions import save_over
 from lms_desktop.client.grading.quizzes.response_sources import (
     AttemptSource,
     QuizScripts,
@@ -75,13 +76,15 @@ from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.quizzes.collecting import AttemptHistory, collect_attempts, load_attempt_histories
 from lms_desktop.client.quizzes.publishing import QuestionSet, load_quiz, load_staff_questions
 from lms_desktop.client.quizzes.review import encode_script_review, read_review, review_record
-from lms_desktop.client.records import load_records, save_record, save_student_records
+from lms_desktop.client.records import LoadedRecord, load_records, save_student_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.locales import Locale
 from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime, count_late_days
+from lms_desktop.school.paper.decisions import ScriptDecision
 from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey, QuizMark, QuizReview
 from lms_desktop.school.quizzes.quizzes import QuizRow
+from lms_desktop.school.records import RecordAddress
 
 _CRITERION: Final = 1
 _MAX_SINGLE_READS: Final = 8
@@ -98,6 +101,7 @@ class ScoredAttempt:
         rivals: The other attempts that could count under another due date or late policy.
         is_kept: It has saved points that this build would not give.
         kept_total: The saved total, if the saved points of its responses are not known.
+        mark_versions: The ID of each grader's mark that it was scored with, by `Response.item`.
     """
 
     source: ResponseSource
@@ -105,6 +109,7 @@ class ScoredAttempt:
     rivals: AttemptScores = ()
     is_kept: bool = False
     kept_total: int | None = None
+    mark_versions: Mapping[int, int] = field(default_factory=dict, compare=False)
 
     @property
     def score(self) -> AttemptScore:
@@ -150,6 +155,7 @@ class QuizResults:
         histories: The submitted attempts by student, oldest first, without those that a reopening replaced.
         scripts: The scanned tests of a quiz on paper. Such a quiz has no `histories`.
         marks: Graders' marks for single responses, by (student, item, slot).
+        mark_versions: The ID of each of `marks`.
         kept: The saved scores that this build does not reproduce, by the `id` of their source.
     """
 
@@ -162,6 +168,7 @@ class QuizResults:
     late: LatePolicy
     scripts: QuizScripts = field(default_factory=QuizScripts, kw_only=True)
     granted: Mapping[tuple[int, int], GrantedTime] = field(default_factory=dict, kw_only=True)
+    mark_versions: Mapping[_MarkAddress, int] = field(default_factory=dict, kw_only=True)
     kept: Mapping[int, SavedScore] = field(default_factory=dict, kw_only=True)
     _scored: dict[tuple[Response, int, ResponseMark, bool], ScoredResponse] = field(
         default_factory=dict, init=False, compare=False
@@ -240,8 +247,12 @@ class QuizResults:
 
     def _compute(self, source: ResponseSource) -> ScoredAttempt:
         scored = []
+        versions = {}
         for prompt, response, origin in source.responses(self.question_set):
-            mark = self.mark(source, response)
+            address = _mark_address(source, response)
+            mark = self.marks.get(address, ResponseMark())
+            if address in self.mark_versions:
+                versions[response.item] = self.mark_versions[address]
             is_known = origin is None or origin.is_known
             inputs = response, prompt.points, mark, is_known
             same = self._scored.get(inputs)  # Many students give the same answer.
@@ -255,7 +266,7 @@ class QuizResults:
             scored.append(
                 ScoredResponse(prompt, same.response, same.result, same.is_manual, same.review_reason, origin)
             )
-        return ScoredAttempt(source, tuple(scored))
+        return ScoredAttempt(source, tuple(scored), mark_versions=versions)
 
     def counted(self, student: int) -> ScoredAttempt | None:
         """Return the attempt that gives a student's grade, or None if they have none or one is unreadable."""
@@ -474,15 +485,17 @@ class QuizScorer:
             if quiz.kind.has_scripts:
                 students = {row.student for row in grading_list.rows}
                 scripts = await self._scripts.load(quiz, question_set, students)
+            marks = await self._load_marks(quiz)
             results = QuizResults(
                 quiz,
                 question_set,
                 question_set.answer_key,
                 grading_list,
                 histories,
-                await self._load_marks(quiz),
+                {address: record.content.mark for address, record in marks.items()},
                 await load_late_policy(session, quiz.course),
                 scripts=scripts,
+                mark_versions={address: record.row.item for address, record in marks.items()},
                 granted=await load_granted_time(session, [quiz.assignment], histories.keys()),
             )
             kept = await self._load_kept_scores(results, versions)
@@ -588,18 +601,19 @@ class QuizScorer:
                     _append_attempt(histories[history.row.student], history)
         return histories
 
-    async def _load_marks(self, quiz: QuizRow) -> dict[_MarkAddress, ResponseMark]:
+    async def _load_marks(self, quiz: QuizRow) -> dict[_MarkAddress, LoadedRecord[QuizMark]]:
         records = await load_records(
             self._session, QuizMark, course=quiz.course, assignment=quiz.assignment, skip_locked=True
         )
-        return {
-            (record.row.student, record.content.item, record.row.slot): record.content.mark
-            for record in records
-        }
+        return {(record.row.student, record.content.item, record.row.slot): record for record in records}
 
     async def save_mark(self, attempt: ScoredAttempt, response: Response, mark: ResponseMark) -> WriteResult:
-        """Queue a grader's mark for one response. The next `score` includes it in the grade."""
-        return await self._save_mark(_mark_address(attempt.source, response), mark)
+        """Queue a grader's mark for one response. The next `score` includes it in the grade.
+
+        Pass the attempt that the grader saw. A colleague's mark that it lacks becomes a conflict.
+        """
+        shown = attempt.mark_versions.get(response.item)
+        return await self._save_mark(_mark_address(attempt.source, response), mark, shown)
 
     async def accept_rereading(self, before: QuizResults, after: QuizResults) -> None:
         """Save the marks that make typed numbers count in a new locale, once staff have seen a preview.
@@ -608,26 +622,26 @@ class QuizScorer:
         """
         current = await self._load_marks(before.quiz)  # A colleague may have graded during the preview.
         for address, mark in after.marks.items():
-            if mark != before.marks.get(address):
-                await self._save_mark(
-                    address, structs.replace(current.get(address, mark), locale=mark.locale)
-                )
+            if mark == before.marks.get(address):
+                continue
+            if record := current.get(address):
+                reread = structs.replace(record.content.mark, locale=mark.locale)
+                await self._save_mark(address, reread, record.row.item)
+            else:
+                await self._save_mark(address, mark, None)
 
-    async def _save_mark(self, address: _MarkAddress, mark: ResponseMark) -> WriteResult:
+    async def _save_mark(self, address: _MarkAddress, mark: ResponseMark, shown: int | None) -> WriteResult:
         student, item, slot = address
-        return await save_record(
-            self._session,
-            QuizMark(item, mark),
-            course=(await self._quiz()).course,
-            assignment=self._assignment,
-            student=student,
-            slot=slot,
-            wait_s=0,
-        )
+        record = RecordAddress((await self._quiz()).course, self._assignment, student, slot)
+        return await save_over(self._session, QuizMark(item, mark), record, shown)
 
-    async def save_decision(self, student: int, decision: BubbleDecision) -> WriteResult:
-        """Queue a decision about the bubbles in a script. The next `score` includes it in the grade."""
-        return await self._scripts.save_decision(await self._quiz(), student, decision)
+    async def save_decision(self, attempt: ScoredAttempt, decision: BubbleDecision) -> WriteResult:
+        """Like `save_mark`, for a decision about which bubbles of a script's answer field are filled in."""
+        script = attempt.source
+        assert isinstance(script, ScriptSource)
+        slot = decision.item * MAX_PARTS + decision.field
+        record = RecordAddress((await self._quiz()).course, self._assignment, script.student, slot)
+        return await save_over(self._session, ScriptDecision(decision), record, script.versions.get(slot))
 
     async def _quiz(self) -> QuizRow:
         return self._results.quiz if self._results else await load_quiz(self._session, self._assignment)

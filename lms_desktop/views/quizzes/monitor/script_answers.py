@@ -86,7 +86,7 @@ class ScriptAnswersPane(AnswersPane):
 
     def _correct_reading(self, question: ScriptQuestion) -> None:
         async def save(decision: BubbleDecision) -> None:
-            await self.scoring.scorer.save_decision(question.row.student, decision)
+            await self.scoring.scorer.save_decision(question.attempt, decision)
 
         dialog = ReadingDialog(self.page, self._images, question, save)
         dialog.accepted.connect(lambda: self.page.tasks.start(self._reload(), key="open"))

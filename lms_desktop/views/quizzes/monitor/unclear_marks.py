@@ -131,7 +131,7 @@ class UnclearMarksPage(CropQueuePage[_Marked]):
         async def save() -> None:
             for field in crop.blanks:
                 if field.marked is None:
-                    await self.scoring.scorer.save_decision(crop.question.row.student, field.decide(()))
+                    await self.scoring.scorer.save_decision(crop.question.attempt, field.decide(()))
 
         if crop.is_open:
             self.record(replace(crop, is_open=False), save)
@@ -153,10 +153,9 @@ class UnclearMarksPage(CropQueuePage[_Marked]):
             self.messages.info(_("Choose a letter or No answer first."))
             return
         if marked != crop.value:
-            student = crop.question.row.student
             decision = crop.question.answer.bubbles[crop.field].decide(marked)
             decided = replace(crop, value=marked, is_open=False)
-            self.record(decided, lambda: self.scoring.scorer.save_decision(student, decision))
+            self.record(decided, lambda: self.scoring.scorer.save_decision(crop.question.attempt, decision))
         self.advance()
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
