@@ -85,7 +85,9 @@ def _build_parser() -> argparse.ArgumentParser:
         commands, "import", _("add a book or an export to a course"), _import, has_dry_run=True
     )
     importing.add_argument("course", metavar="COURSE", help=_("the course's code, title or ID"))
-    importing.add_argument("--drafts", action="store_true", help=_("publish nothing"))
+    importing.add_argument(
+        "--publish", action="store_true", help=_("publish the new items, except Staff only ones")
+    )
     importing.add_argument(
         "--restore-deleted",
         action="store_true",
@@ -286,20 +288,25 @@ async def _import(session: Session, options: argparse.Namespace) -> CommandRepor
             raise InvalidInputError(_("This has no chapters or lessons to choose. Leave out --chapters."))
         job = CourseImport(session, course.course, source, restore_deleted=options.restore_deleted)
         preview = await job.preview()
+        staff_only = [item.title for item in job.new_items if item.staff_only]
         if kind is ChoiceKind.LESSONS:  # Without their questions, lessons are empty.
             await job.require_room()
         previous = await job.previous_options()
         days = previous.days if options.shift_days is None else options.shift_days
-        chosen = ImportOptions(days, options.drafts or previous.as_drafts)
+        chosen = ImportOptions(days, as_drafts=not options.publish)
         problems = ImportExportReport((), ())
         if not options.dry_run:
             problems = await job.run(chosen, show_progress)
             await settle_outbox(session)
-    return _import_report(source, chosen, preview, problems)
+    return _import_report(source, chosen, preview, problems, staff_only)
 
 
 def _import_report(
-    source: CheckedCourse, chosen: ImportOptions, preview: ImportExportReport, problems: ImportExportReport
+    source: CheckedCourse,
+    chosen: ImportOptions,
+    preview: ImportExportReport,
+    problems: ImportExportReport,
+    staff_only: Sequence[str],
 ) -> CommandReport:
     counts = {status.value: sum(row.status is status for row in preview.rows) for status in ImportStatus}
     notes = preview.notes + problems.notes
@@ -307,6 +314,7 @@ def _import_report(
         "title": source.model.title,
         "licence": source.licence,
         "drafts": chosen.as_drafts,
+        "staff_only": staff_only,
         "shift_days": chosen.days,
         "counts": counts,
         "items": [_row_as_json(row) for row in preview.rows],
@@ -319,6 +327,8 @@ def _import_report(
     lines = [source.model.title, *source.licence.splitlines()]
     lines += _format_rows([row for row in preview.rows if row.status is not ImportStatus.UNCHANGED])
     lines += [summary.format(**counts), *_format_rows(problems.rows), *notes]
+    if chosen.as_drafts:
+        lines.append(_("New items are drafts. Publish them on the course's Plan tab."))
     error = None
     if problems.notes or any(row.status is ImportStatus.SKIPPED for row in problems.rows):
         error = ExitError(
@@ -359,6 +369,7 @@ def _as_json(model: CourseModel, licence: str) -> dict[str, object]:
                 "kind": Kind.OTHER if item.kind is Kind.ANNOUNCEMENT else item.kind,
                 "published": item.published,
                 "draft": bool(item.draft_reason),
+                "staff_only": bool(item.staff_only),
                 "status": item.report_row.status,
                 "notes": item.report_row.notes,
             }

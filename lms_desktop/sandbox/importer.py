@@ -1,6 +1,7 @@
 """Imports a teacher's existing test files, classifying each by name and content without running it.
 
-Every file becomes a test, a support file or part of the model solution, or is skipped with a reason.
+Every file becomes a test, a support file or part of the model solution, or is skipped with a reason. All are
+hidden from students, except Kattis's samples and nbgrader's visible cells, which their formats make public.
 """
 
 import ast
@@ -17,7 +18,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.code_tests import CaseKind, CodeTest, is_program, is_query
 from lms_desktop.assessment.output_comparison import Comparison
 from lms_desktop.i18n import _
-from lms_desktop.sandbox.layout import absent_modules, find_script, imported_modules, referenced_paths
+from lms_desktop.sandbox.layout import absent_modules, imported_modules, referenced_paths, used_files
 from lms_desktop.text.encoding import decode_text
 from lms_desktop.text.words import natural_key
 
@@ -29,8 +30,6 @@ def _words(pattern: str) -> re.Pattern[str]:
 _TEST_NAME = _words(r"(unit|doc)?test(s|er|ing)?|checks?|specs?|(auto)?grader|fixtures?|conftest")
 _HELPER_NAME = _words(r"utils?|common|support|data|constants|reference")
 _SOLUTION_NAME = _words(r"solutions?|soln?|reference|exemplar|accepted")
-_ANSWERS_NAME = _words(r"answers?|answerkey")
-_HIDDEN_NAME = _words(r"hidden|secret|private")
 _TEST_FUNCTION = re.compile(r"(?m)^[ \t]*(?:async +)?def +test")
 _TEST_FRAMEWORK = re.compile(r"(?m)^[ \t]*(?:from|import) .*\b(unittest|pytest|doctest)\b")
 _EXAMPLE = re.compile(r"(?m)^[ \t\"']*>>> ")
@@ -125,14 +124,13 @@ class _Importer:
         self._take_embedded_tests()
         self._take_modules()
         self._take_data()
-        self._hide_dependents()
+        self._show_needed_files()
         return self._result
 
     def _take(self, name: str, kind: CaseKind, note: str = "", /, **fields: object) -> None:
         text = self._texts.pop(name)
         data = self._files[name]
-        hidden = kind is CaseKind.SOLUTION or _is_hidden(name) or bool(_SOLUTION_NAME.search(name))
-        case = CodeTest(kind, name, data=data, points=0, hidden=hidden)
+        case = CodeTest(kind, name, data=data, points=0, hidden=True)
         with suppress(UnicodeError):
             case = replace(case, text=data.decode(), data=b"") if text else case
         self._add(replace(case, **fields), note)
@@ -223,11 +221,7 @@ class _Importer:
                     points = max(round(100 * sum(map(float, _WEIGHT.findall(text)))), 0)
                 except (ValueError, OverflowError):
                     notes.append(_("Its weights are computed. Enter their sum as its points."))
-            hides_tests = re.search(r"visibility\(.(hidden|after)", text)
-            if hides_tests:
-                notes.append(_("It has hidden tests, so the whole file is hidden."))
-            hidden = bool(hides_tests) or _is_hidden(name)
-            self._take(name, CaseKind.UNIT, " ".join(notes), points=points, hidden=hidden)
+            self._take(name, CaseKind.UNIT, " ".join(notes), points=points)
 
     def _take_pairs(self) -> None:
         if re.search(r"\.(in|out|ans)['\"]", self._test_source):
@@ -249,7 +243,8 @@ class _Importer:
                 continue
             stdin = self._texts.pop(source, "")
             expected = self._texts.pop(name)
-            self._add(CodeTest(CaseKind.OUTPUT, stem, stdin, expected, hidden=_is_hidden(name)))
+            is_sample = "problem.yaml" in self._files and name.startswith("data/sample/")
+            self._add(CodeTest(CaseKind.OUTPUT, stem, stdin, expected, hidden=not is_sample))
         for name in [name for name in self._texts if name.endswith(".in")]:
             reason = _("Its expected output is missing. Add {name}.out or {name}.ans.")
             self._skip(name, reason.format(name=name.removesuffix(".in")))
@@ -289,7 +284,7 @@ class _Importer:
         if not indexes:
             indexes = [len(cases)]
             note = _("The model solution supplies the expected rows.")
-            self._add(CodeTest(CaseKind.OUTPUT, str(path.with_suffix("")), hidden=_is_hidden(name)), note)
+            self._add(CodeTest(CaseKind.OUTPUT, str(path.with_suffix("")), hidden=True), note)
         is_unique = sum(f"/{other}".endswith(f"/{path.name}") for other in queries) == 1
         script = path.name if is_unique else "/".join(path.parts[-2:])
         any_order = not _orders_rows(queries[name])
@@ -316,7 +311,7 @@ class _Importer:
                 self._skip(name, _("It is damaged, so its tests cannot be read."))
                 continue
             for case in {case.name: case for case in cases}.values():
-                self._add(replace(case, hidden=case.hidden or _is_hidden(name)), _copied_from(name))
+                self._add(case, _copied_from(name))
                 self._test_source += f"\n{case.text}"
             if cases or is_notebook:
                 self._take(name, CaseKind.SOLUTION, _describe_manual_cells(manual))
@@ -371,31 +366,33 @@ class _Importer:
                 self._take(name, CaseKind.SOLUTION, note)
 
     def _take_data(self) -> None:
-        visible = "\n".join(case.source for case in self._result.cases if not case.hidden)
-        model = "\n".join(case.source for case in self._result.cases if case.kind is CaseKind.SOLUTION)
         for name, text in list(self._texts.items()):
-            file_name = PurePosixPath(name).name
-            is_used = file_name in self._test_source
-            is_needed = file_name in visible
-            has_answers = _ANSWERS_NAME.search(file_name) and file_name not in model
+            is_used = PurePosixPath(name).name in self._test_source
             if not is_used and re.search(r"\.(sh|bat|java|c|cpp|js)$", name):
                 self._skip(name, _("Only Python and SQL run here."))
-            elif not is_needed and (has_answers or name.endswith(".zip") or _SOLUTION_NAME.search(name)):
-                self._take(name, CaseKind.SUPPORT, _("It is hidden, in case it has answers."), hidden=True)
             elif not is_used and _EXAMPLE.search(text):
                 self._take(name, CaseKind.SUPPORT, _("Its examples are not run as tests."))
             else:
-                self._take(name, CaseKind.SUPPORT, hidden=_is_hidden(name) and not is_needed)
+                self._take(name, CaseKind.SUPPORT)
 
-    def _hide_dependents(self) -> None:
-        """Hide each test that uses a hidden file, because only hidden tests are given hidden files."""
+    def _show_needed_files(self) -> None:
+        """Make visible the support files without which a notebook's public tests cannot run.
+
+        Only hidden tests are given hidden files. A public test also runs the notebook's other cells.
+        """
         cases = self._result.cases
-        secrets = [case.name for case in cases if case.hidden and case.kind is not CaseKind.SOLUTION]
+        tests = [case for case in cases if case.kind is CaseKind.UNIT]
+        public = "\n".join(case.source for case in tests if not case.hidden)
+        if not public:
+            return
+        secret = "\n".join(case.source for case in tests if case.hidden)
+        model = "\n".join(case.source for case in cases if case.kind is CaseKind.SOLUTION)
+        support = [case.name for case in cases if case.kind is CaseKind.SUPPORT]
+        cells = model.replace("\\n", "\n").replace('"', "\n")  # A notebook's code is in JSON strings.
+        needed = used_files(support, public) | (used_files(support, cells) - used_files(support, secret))
         for index, case in enumerate(cases):
-            paths = self._references.get(case.name, ()) if case.is_scored and not case.hidden else ()
-            if any(find_script(secrets, path) for path in paths):
-                cases[index] = replace(case, hidden=True)
-                self._result.notes[case.name] = _("It is hidden, because it uses a hidden file.")
+            if case.name in needed:
+                cases[index] = replace(case, hidden=False)
 
 
 # --- Test files ---
@@ -498,7 +495,7 @@ def _docstring_tests(name: str, text: str) -> Iterator[CodeTest]:
     for title, node in pending:
         if _EXAMPLE.search(examples := ast.get_docstring(node) or ""):
             source = f"{_DOCTEST_HEADER.format(_LOAD_MODULE.format(module))}\n{examples}\n"
-            yield CodeTest(CaseKind.UNIT, f"{title}.doctest", source)
+            yield CodeTest(CaseKind.UNIT, f"{title}.doctest", source, hidden=True)
         if not isinstance(node, ast.FunctionDef):
             children = (child for child in node.body if isinstance(child, ast.ClassDef | ast.FunctionDef))
             pending += [(f"{title}.{child.name}", child) for child in children]
@@ -537,9 +534,9 @@ def _notebook_tests(name: str, text: str) -> tuple[list[CodeTest], list[int]]:
         points = max(round(100 * float(grading.get("points", 1))), 0)
         if code:
             test_name = f"test_{module}_cell{number}.py"
-            cases.append(
-                CodeTest(CaseKind.UNIT, test_name, f"{call}\n\n{code}\n", points=points, hidden=is_hidden)
-            )
+            is_public = bool(grading.get("grade")) and not is_hidden
+            source = f"{call}\n\n{code}\n"
+            cases.append(CodeTest(CaseKind.UNIT, test_name, source, points=points, hidden=not is_public))
         else:
             manual.append(number)
     return cases, manual
@@ -583,7 +580,3 @@ def _describe_manual_cells(numbers: Sequence[int]) -> str:
 
 def _copied_from(name: str) -> str:
     return _("Copied from {name}.").format(name=name)
-
-
-def _is_hidden(name: str) -> bool:
-    return bool(_HIDDEN_NAME.search(name))

@@ -50,6 +50,16 @@ def find_script(files: Collection[str], name: str) -> str | None:
     return min(matches, key=lambda path: (path.count("/"), not path.endswith(name), path), default=None)
 
 
+def used_files(files: Collection[str], source: str) -> set[str]:
+    """Return those of `files` that code imports or names."""
+    imported = {find_script(files, path) for path in referenced_paths(source)}
+
+    def is_named(path: str) -> bool:
+        return bool(re.search(rf"(?<![\w.-]){re.escape(path.rpartition('/')[2])}(?![\w-])", source))
+
+    return {path for path in files if path in imported or is_named(path)}
+
+
 def absent_modules(source: str, files: Collection[str]) -> set[str]:
     """Return the paths of the programs that tests import or run, but that are not among `files`."""
     stems = {module.replace(".", "/") for module in imported_modules(source)}

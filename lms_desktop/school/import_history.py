@@ -3,6 +3,7 @@
 A later import can then tell an item that staff deleted from one that was never imported.
 """
 
+from enum import IntEnum
 from typing import Annotated, Final
 
 from lms_desktop.i18n import N_
@@ -14,8 +15,24 @@ from lms_desktop.wire import Count
 MAX_IMPORTED_KEYS: Final = 5_000
 
 
+class StaffOnly(IntEnum):
+    """Why a draft is published only by its own command. A higher value is stricter. The values are stored.
+
+    Attributes:
+        WITH_SECTION: Its source hid it only by hiding its section, whose own command also publishes it.
+        ITSELF: Its source kept it from students.
+        HIDDEN_CONTENT: Its files have notes or other hidden content, which students would be able to read.
+    """
+
+    WITH_SECTION = 1
+    ITSELF = 2
+    HIDDEN_CONTENT = 3
+
+
 class ImportHistory(RecordContent):
     """The plan IDs of imported items, and the first 48 bits of the `content_key` of imported questions.
+
+    It also holds a hash of the plan ID and the `StaffOnly` mark of each marked item.
 
     Records are immutable and have random slots. A course's import history is the union of all its records.
     Copying a course does not copy them.

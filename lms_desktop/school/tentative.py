@@ -8,7 +8,7 @@ are not listed.
 
 from typing import Final
 
-from lms_desktop.school import record_history, records
+from lms_desktop.school import import_history, record_history, records
 from lms_desktop.school.attendance import attendance
 from lms_desktop.school.courses import (
     announcements,
@@ -75,6 +75,7 @@ _RECORDS: Final = (
     gradebook.CourseScheme,
     gradebook.ManualColumn,
     gradebook.ManualGrade,
+    import_history.ImportHistory,
     practice_results.PracticeResults,
     quiz_records.ExamKey,
     quiz_records.PracticeKey,

@@ -39,6 +39,7 @@ from lms_desktop.system import filesystem
 from tests.e2e.lab import COURSE, Classroom
 from tests.support.async_tests import async_test
 from tests.support.courses.attendance import mark_lesson
+from tests.support.courses.course_imports import hidden_weeks_backup, titles
 from tests.support.files.course_exports import canvas_course, pack
 from tests.support.grades.rollover import class_lists, reach_last_day
 from tests.support.polling import eventually
@@ -267,11 +268,22 @@ def test_a_course_is_created_and_filled_once(shell: Shell) -> None:
     fill = "course import BIO course.imscc"
     preview = shell.run_without_writes(f"{fill} --dry-run")
     assert preview["counts"]["ready"]
-    assert shell.run(f"{fill} --drafts --shift-days 7", user="instructor")["items"] == preview["items"]
+    assert shell.run(f"{fill} --shift-days 7", user="instructor")["items"] == preview["items"]
     again = shell.run_without_writes(fill)
     assert again["counts"]["ready"] == again["counts"]["changed"] == 0
     assert again["drafts"]
     assert again["shift_days"] == 7
+
+
+def test_an_import_publishes_only_when_asked_and_never_what_was_hidden(shell: Shell) -> None:
+    room = shell.room
+    hidden_weeks_backup(Path())
+    shell.run("course create MAT Maths", user="instructor")
+    assert shell.run("course import MAT maths.mbz", user="instructor")["drafts"]
+    result = shell.run("course import T-1 maths.mbz --publish", user="instructor")
+    assert result["staff_only"] == ["Final exam", "Week 2", "Decimals", "Mark scheme"]
+    seen = asyncio.run(titles(room.students[0], room.course))
+    assert seen[1:] == ["Week 1", "Fractions", "Homework 1 worked through"]
 
 
 def test_importing_again_brings_back_nothing_that_staff_have_removed(shell: Shell) -> None:
@@ -292,7 +304,7 @@ def test_importing_again_brings_back_nothing_that_staff_have_removed(shell: Shel
 
     pack(Path("course.imscc"), canvas_course())
     fill = "course import BIO course.imscc"
-    first = shell.run(f"{fill} --drafts", user="instructor")["counts"]
+    first = shell.run(f"{fill}", user="instructor")["counts"]
     asyncio.run(keep_only_the_essay())
     assert shell.run_without_writes(fill, user="instructor")["counts"]["skipped"] == sum(first.values()) - 1
     shell.run(f"{fill} --restore-deleted", user="instructor")

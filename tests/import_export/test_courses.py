@@ -543,3 +543,20 @@ def test_a_closing_date_before_the_due_date_is_reported(read: Read, backup: Mood
     assert essay.assignment
     assert essay.assignment.closes is None
     assert "closing date" in " ".join(essay.notes)
+
+
+@pytest.mark.parametrize("newline", ["\n", "\r\n"])
+def test_front_matter_is_the_title_and_not_text(tmp_path: Path, newline: str) -> None:
+    files = {
+        "1.md": "---\ntitle: 'Loops: repeating'\nminutes: 20\n---\n\nA loop repeats.",
+        "2.md": "---\ntitle: Key\ndraft: true\n---\nx = 4",
+        "3.md": "---\n\nBetween two rules.\n\n---\nAfter them.",
+    }
+    folder = pack(
+        tmp_path / "course", {name: text.replace("\n", newline).encode() for name, text in files.items()}
+    )
+    loops, key, ruled = read_source(folder, tmp_path).model.items
+    assert (loops.title, loops.text) == ("Loops: repeating", "A loop repeats.")
+    assert loops.notes == ("Settings left out: minutes.",)
+    assert key.staff_only
+    assert "Between two rules." in ruled.text

@@ -227,20 +227,7 @@ def test_an_equations_number_follows_it(read: Read) -> None:
     assert "$$f(x)$$\n\n(3)\n" in text(read(epub_book({"a": equation})))
 
 
-@pytest.mark.parametrize(
-    ("html", "label"),
-    [
-        ("<h2>Answers to Chapter 1</h2>42", "Answers to Chapter 1"),
-        (div("box", "<p><b>Teacher Resource</b></p>42"), "Teacher Resource"),
-        ("<p><em>Solución 2.</em> 42</p>", "Solución 2."),
-        ("<h2>Short Answer</h2><p>Give your answers in metres.</p>", ""),
-        (div("example", "<h3>Solution</h3>42"), ""),
-        (div("solution", "<h3>Solution</h3>42"), ""),
-    ],
-)
-def test_the_preview_points_to_solutions_that_are_only_titled_so(read: Read, html: str, label: str) -> None:
-    model = read(cartridge(f"<p>Question</p>{html}"))
-    notes = [note for item in model.items for note in item.notes if "Students will see" in note]
-    assert [f"“{label}”" in note for note in notes] == ([True] if label else [])
-    assert any("teaching notes" in note for note in model.notes) == bool(label)
-    assert label in text(model), "wording never decides what is published"
+def test_wording_never_decides_what_is_staff_only(read: Read) -> None:
+    model = read(epub_book({"a": "<h1>Answers</h1><h2>Answers to Chapter 1</h2>42"}))
+    assert "Answers to Chapter 1" in text(model)
+    assert not any(item.staff_only for item in model.items)

@@ -1,12 +1,16 @@
 """Every file becomes a test, a support file or the model solution, or is skipped with a reason."""
 
+import json
 import zipfile
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from lms_desktop.assessment.code_tests import MAX_SUITE_BYTES, CaseKind, CodeTestSuite
 from lms_desktop.assessment.output_comparison import Comparison
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.programming.suites import require_visible_files
 from lms_desktop.sandbox.folders import ProgramFilesError, read_tests
 from lms_desktop.sandbox.importer import recognize_tests
 
@@ -34,8 +38,51 @@ def test_solutions_and_hidden_tests_are_not_published() -> None:
         **dict.fromkeys(("secret/1.ans", "solution.txt", "autograder.zip", "tests/reference.py"), b"SECRET"),
     }
     visible = CodeTestSuite(tuple(recognize_tests(files).cases)).for_students()
-    assert [case.name for case in visible.cases] == ["hw.f.doctest"]
-    assert "SECRET" not in repr(visible)
+    assert not visible.cases
+
+
+@pytest.mark.parametrize("folder", ["grading", "ocultos", "public", "data/sample"])
+def test_no_folder_name_makes_a_test_visible(folder: str) -> None:
+    files = {"1.in": b"5", "1.out": b"10", "test_a.py": b"def test_a(): open('rows.csv')", "rows.csv": b"1"}
+    cases = recognize_tests({f"{folder}/{name}": data for name, data in files.items()}).cases
+    assert [case.hidden for case in cases] == [True, True, True]
+
+
+def test_only_a_kattis_packages_samples_are_visible() -> None:
+    files = dict.fromkeys(("problem.yaml", "data/sample/1.ans", "data/secret/1.ans"), b"1")
+    visible = CodeTestSuite(tuple(recognize_tests(files).cases)).for_students()
+    assert [case.name for case in visible.cases] == ["data/sample/1"]
+
+
+def test_nbgraders_public_cells_are_visible_with_the_files_that_they_need() -> None:
+    def cell(source: str, **grading: object) -> dict[str, object]:
+        return {"cell_type": "code", "source": [source], "metadata": {"nbgrader": grading}}
+
+    cells = [
+        cell('import helper\nrows = open("rows.csv").read()'),
+        cell("assert rows", grade=True, grade_id="public"),
+        cell("### BEGIN HIDDEN TESTS\nassert rows == open('key.csv').read()", grade=True, grade_id="key"),
+    ]
+    files = dict.fromkeys(("rows.csv", "key.csv", "spare.csv"), b"1")
+    files |= {"hw.ipynb": json.dumps({"cells": cells}).encode(), "tests/helper.py": b"n = 1"}
+    visible = CodeTestSuite(tuple(recognize_tests(files).cases)).for_students()
+    assert {case.name for case in visible.cases} == {"test_hw_cell2.py", "rows.csv", "tests/helper.py"}
+
+
+@pytest.mark.parametrize(
+    "files",
+    [
+        {"test_a.py": b"def test_a(): assert open('rows.csv')", "rows.csv": b"1"},
+        {"q1.sql": b"select n from t", "schema.sql": b"create table t(n)"},
+    ],
+)
+def test_an_example_cannot_be_saved_without_its_files(files: dict[str, bytes]) -> None:
+    cases = recognize_tests(files).cases
+    examples = [replace(case, hidden=not case.is_scored) for case in cases]
+    with pytest.raises(InvalidInputError, match="which is hidden"):
+        require_visible_files(CodeTestSuite(tuple(examples)))
+    require_visible_files(CodeTestSuite(tuple(cases)))
+    require_visible_files(CodeTestSuite(tuple(replace(case, hidden=False) for case in cases)))
 
 
 def test_a_kattis_package_brings_its_comparison_options() -> None:

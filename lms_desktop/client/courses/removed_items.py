@@ -7,7 +7,9 @@ from functools import partial
 from lms_desktop.client.batch import commit
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.copier import Copier
+from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.record_history import RecordHistory
+from lms_desktop.client.courses.staff_only import save_marks
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.errors import CannotDecryptError, ClientError
 from lms_desktop.client.records import load_copyable_records
@@ -25,6 +27,7 @@ from lms_desktop.school.courses.drafts import (
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.gradebook.gradebook import ManualColumn
+from lms_desktop.school.import_history import StaffOnly
 from lms_desktop.school.messages.threads import ClassAnswerWithdraw, list_withdrawn_answers
 from lms_desktop.school.people.people import list_people
 from lms_desktop.school.quizzes.bank import QuizDraft
@@ -107,10 +110,15 @@ def _decode_draft(
 
 
 async def _restore_draft(session: Session, draft: drafts.Draft[drafts.Content]) -> WriteResult:
-    """Save a draft as a new one, with its latest rubric and tests."""
+    """Save a draft as a new one, with its latest rubric and tests.
+
+    It is Staff only, because its former plan ID, and so whether it was marked, is no longer known.
+    """
     course_id = draft.row.course
+    place = Placement()
+    await save_marks(session, course_id, {place.plan_id: StaffOnly.ITSELF})
     sent = await drafts.copy_as_draft(
-        session, course=course_id, content=draft.content, source=draft, restores=draft.number
+        session, course=course_id, content=draft.content, source=draft, place=place, restores=draft.number
     )
     new_ids = {draft.row.stable_id: await commit(session, sent)}
     for record in await load_copyable_records(session, course=course_id, assignment=draft.row.stable_id):

@@ -25,6 +25,7 @@ from lms_desktop.client.courses.drafts import Content, Draft
 from lms_desktop.client.courses.placement import Placement, match_placement
 from lms_desktop.client.courses.plan import AnyDraft, load_plan
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
+from lms_desktop.client.courses.staff_only import save_marks
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
@@ -50,6 +51,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import NO_DUE_DATE, has_passed
+from lms_desktop.school.import_history import StaffOnly
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.tutor.tutor import list_stored_tutor_settings
 
@@ -96,6 +98,7 @@ class _Stored:
     place: Placement | None = None
     work: Coursework | None = None
     timestamp: int = 0
+    staff_only: StaffOnly | None = None
 
     @property
     def encrypted(self) -> Draft[Content] | None:
@@ -154,6 +157,7 @@ async def _post(session: Session, course: int, source: _Stored, target: PostTarg
     place = source.place and await match_placement(session, source.place, source=course, target=target.course)
     if place and not existing:
         await _add_section(session, course, place, target)
+    await _copy_mark(session, source, target.course, place)
     copy = source.copy(place, publish_at, as_draft=target.as_draft)
     if source.work:
         return await _post_coursework(session, source.work, copy, target, existing)
@@ -162,6 +166,12 @@ async def _post(session: Session, course: int, source: _Stored, target: PostTarg
     else:
         await Copier(session, target.course).add_item(copy)
     return ""
+
+
+async def _copy_mark(session: Session, source: _Stored, course: int, place: Placement | None) -> None:
+    if source.staff_only and place:
+        for sent in await save_marks(session, course, {place.plan_id: source.staff_only}):
+            await commit(session, sent)
 
 
 async def _publication_time(session: Session, source: _Stored, target: PostTarget) -> int | None:
@@ -241,6 +251,7 @@ async def duplicate(session: Session, *, course: int, item: int) -> int:
     if draft is None or draft.row or draft.content.title != title:
         place = source.place.for_another_item()
         await unfinished.start(place.plan_id)
+        await _copy_mark(session, source, course, place)
         copy = ItemCopy(replace(source.work.content, title=title), place, source.encrypted)
         draft = await _write_draft(session, course, source.work, copy, None)
     await _add_details(session, source.work, draft, timedelta())
@@ -393,10 +404,11 @@ async def _find(session: Session, course: int, number: int) -> _Stored | None:
     if item is None:
         return None
     place = Placement(item.plan_id, None if item.row.is_section else item.section)
+    mark = plan.marks[item.plan_id] if plan.is_staff_only(item) else None
     if item.is_coursework and (work := await find_coursework(session, course, item.plan_id)):
-        return _Stored(work.content, work.record, item.draft, place, work)
+        return _Stored(work.content, work.record, item.draft, place, work, staff_only=mark)
     if isinstance(item.draft, Draft):
-        return _Stored(item.draft.content, item.draft.number, item.draft, place)
+        return _Stored(item.draft.content, item.draft.number, item.draft, place, staff_only=mark)
     kind: Any = Section if item.is_heading else Material
     for revision in await list_revisions(session, kind, item.record):
         if revision.current:

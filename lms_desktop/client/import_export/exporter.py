@@ -45,6 +45,7 @@ from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.courses.sections import list_sections
 from lms_desktop.school.gradebook.gradebook import CourseScheme
 from lms_desktop.school.grading.rubrics import AssignmentRubric
+from lms_desktop.school.import_history import StaffOnly
 from lms_desktop.school.quizzes.bank import BankBatch, QuizDraft
 from lms_desktop.school.records import RECORD_TYPES, list_records
 from lms_desktop.system import filesystem
@@ -89,9 +90,9 @@ def _without_selection(item: CourseItem) -> CourseItem:
         item = replace(item, assignment=replace(item.assignment, selected_only=False))
     if not (work and work.selected_only):
         return item
-    reason = _("Draft: access to it was restricted, and restrictions are not imported.")
+    reason = _("Staff only: access to it was restricted, and restrictions are not imported.")
     note = _("Not exported: {name}.").format(name=_("the selection of students"))
-    return replace(item, published=False, draft_reason=reason).with_notes(note)
+    return replace(item, published=False).for_staff(reason).with_notes(note)
 
 
 def _file_paths(item: CourseItem, files: FileSet) -> list[str]:
@@ -107,6 +108,7 @@ class _Exporter:
         self._session = session
         self._plan = plan
         self._course = plan.course.course
+        self._marks = plan.marks_for_copy()
         self._archive = archive
         self._bank = ItemBank(session, self._course)
         self._published: dict[int, Content] = {}  # by record
@@ -212,7 +214,10 @@ class _Exporter:
         if entry.archived:
             return item.skipped(_("It is archived."))
         if not entry.record:
-            item = replace(item, published=False, draft_reason=_("Draft: it was hidden from students."))
+            mark = self._marks.get(entry.plan_id, StaffOnly.ITSELF)
+            item = replace(item, published=False).for_staff(
+                _("Staff only: it was hidden from students."), mark
+            )
         if entry.scheduled_at:
             item = item.with_notes(_("Not exported: {name}.").format(name=_("publication date")))
         if kind is Kind.QUIZ and entry.plan_id in self._quizzes:
@@ -222,7 +227,9 @@ class _Exporter:
         item = replace(item, text=content.text)
         if solved := get_solved_assignment(content):
             solves = next((plan_id for plan_id, key in self._stable_ids.items() if key == solved), solved)
-            item = replace(item, solves=solves, published=False, draft_reason=_("Draft: it holds solutions."))
+            item = replace(item, solves=solves, published=False).for_staff(
+                _("Staff only: it holds solutions.")
+            )
         if isinstance(content, Assignment):
             rubric = await load_rubric(
                 self._session, course=self._course, assignment=self._stable_ids[item.plan_id]

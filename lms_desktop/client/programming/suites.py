@@ -8,6 +8,7 @@ from lms_desktop.assessment.code_tests import (
     CaseKind,
     CodeTestSuite,
     is_program,
+    is_query,
     is_safe_path,
 )
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
@@ -26,6 +27,7 @@ from lms_desktop.client.records import load_record, read_blob, save_record, uplo
 from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.sandbox.folders import suite_size_error
+from lms_desktop.sandbox.layout import used_files
 from lms_desktop.school.courses.assignments import Assignment, GradingType
 from lms_desktop.school.programming.code_tests import StaffCodeTests, VisibleCodeTests
 from lms_desktop.wire import decode, encode
@@ -54,6 +56,22 @@ def check_suite(suite: CodeTestSuite) -> None:
         if case.kind in (CaseKind.SUPPORT, CaseKind.UNIT) and case.name in scripts:
             message = _("This file would replace the students' programs. Rename it.")
             raise InvalidInputError(message, location=case.name)
+
+
+def require_visible_files(suite: CodeTestSuite) -> None:
+    """Raise `InvalidInputError` if a visible test needs a hidden file, and so would fail for everyone."""
+    support = [case for case in suite.cases if case.kind is CaseKind.SUPPORT]
+    hidden = [case.name for case in support if case.hidden]
+    for test in suite.for_students().cases:
+        needed = used_files(hidden, test.source) if test.name.endswith(".py") else set()
+        if is_query(test.script) and len(hidden) == len(support) and not test.source:  # It has no database.
+            needed = set(hidden)
+        if needed:
+            raise InvalidInputError(
+                _("Students can see this, but it needs {name}, which is hidden.").format(name=min(needed)),
+                location=test.name,
+                hint=_("Hide both from students, or neither."),
+            )
 
 
 async def save_suite(

@@ -314,7 +314,7 @@ class _CartridgeReader:
                 entry.needs_link = hides_pages and any(name.startswith("wiki_content/") for name in members)
                 self._place(entry, key)
                 if not self._is_canvas:  # Only Canvas shows students items that are not in the outline.
-                    entry.keep_as_draft(_("Draft: it was not in the course's outline."))
+                    entry.keep_for_staff(_("Staff only: it was not in the course's outline."))
                 self._course.unlisted.append(entry)
 
     def _place(self, entry: SourceItem, key: str) -> None:

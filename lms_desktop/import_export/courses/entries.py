@@ -32,6 +32,7 @@ from lms_desktop.school.courses.assignments import (
     TopicMode,
 )
 from lms_desktop.school.deadlines import NO_DUE_DATE, dates_are_ordered
+from lms_desktop.school.import_history import StaffOnly
 from lms_desktop.school.limits import (
     DEFAULT_SUBMISSION_BYTES,
     MAX_FILE_PATTERNS,
@@ -104,6 +105,7 @@ class SourceItem:
     title: str
     published: bool = True
     draft_reason: str = ""
+    staff_only: StaffOnly | None = None
     is_skipped: bool = False
     notes: list[str] = field(default_factory=list)
     html: list[tuple[str, Resolver]] = field(default_factory=list)
@@ -121,14 +123,16 @@ class SourceItem:
     needs_link: bool = False
 
     def hide(self) -> None:
-        self.published, self.draft_reason = False, _("Draft: it was hidden from students.")
+        self.published = False
+        self.draft_reason = _("Staff only: it was hidden from students.")
+        self.staff_only = StaffOnly.ITSELF
 
     def restrict(self) -> None:
-        self.keep_as_draft(_("Draft: access to it was restricted, and restrictions are not imported."))
+        self.keep_for_staff(_("Staff only: access to it was restricted, and restrictions are not imported."))
 
     def distrust(self) -> None:
         """Make the item a draft, because the export is too damaged to tell whether it was hidden."""
-        self.keep_as_draft(_("Draft: the export is damaged, so it may have been hidden."))
+        self.keep_for_staff(_("Staff only: the export is damaged, so it may have been hidden."))
 
     def hold_for_changed_draw(self) -> None:
         self.keep_as_draft(_("Draft: a random draw could not be reproduced."))
@@ -136,10 +140,21 @@ class SourceItem:
     def keep_as_draft(self, reason: str) -> None:
         self.draft_reason = self.draft_reason or reason
 
+    def keep_for_staff(self, reason: str, mark: StaffOnly = StaffOnly.ITSELF) -> None:
+        """Make the item a draft that bulk publishing skips. The strictest mark's first reason is kept."""
+        if self.staff_only is None or self.staff_only < mark:
+            self.draft_reason = reason
+            self.staff_only = mark
+
     def inherit(self, parent: "SourceItem") -> None:
         """Hide the item, or make it a draft, if its `parent` is hidden or a draft."""
         self.published &= parent.published
-        self.keep_as_draft(parent.draft_reason)
+        if parent.staff_only is None:
+            self.keep_as_draft(parent.draft_reason)
+        elif parent.kind is Kind.SECTION:
+            self.keep_for_staff(parent.draft_reason, StaffOnly.WITH_SECTION)
+        else:
+            self.keep_for_staff(parent.draft_reason, parent.staff_only)
 
     def skip(self, *reasons: str) -> None:
         self.is_skipped, self.notes = True, list(reasons)

@@ -7,6 +7,7 @@ from html import unescape
 from posixpath import basename, dirname
 from typing import Final
 
+import yaml
 from msgspec.structs import replace
 
 from lms_desktop.file_types import FileType, file_extension, file_type
@@ -28,6 +29,7 @@ from lms_desktop.import_export.courses.source_roles import mark_roles
 from lms_desktop.import_export.courses.staff_only import take_private
 from lms_desktop.import_export.courses.trees import is_blank
 from lms_desktop.import_export.questions.reader import read_questions
+from lms_desktop.school.import_history import StaffOnly
 from lms_desktop.text.html_parser import parse_html
 from lms_desktop.text.markdown import markdown_to_html
 from lms_desktop.text.subtitles import belongs_to, is_subtitle
@@ -38,12 +40,16 @@ _ANSWER_MARKERS: Final = {
     **dict.fromkeys(("ipynb", "py"), rb"BEGIN (SOLUTION|HIDDEN TESTS)"),
 }
 _SEARCHED_BYTES: Final = 4 << 20
+_FRONT_MATTER: Final = re.compile(
+    r"\s*---[ \t]*\r?\n(.*?)^(?:---|\.\.\.)[ \t]*\r?$", re.DOTALL | re.MULTILINE
+)
 
 
 class FolderReader:
     """Builds a course from a folder, publishing only the files that the user selects.
 
-    A folder does not say which files students may see, so all others become drafts.
+    A folder does not say which files students may see, so all others become drafts. They are Staff only,
+    unless none is selected.
     """
 
     def __init__(self, package: Package) -> None:
@@ -68,8 +74,15 @@ class FolderReader:
 
     def build(self) -> ReadCourse:
         for entry in self._course.entries:
-            if entry.key not in self._published:
+            if entry.key in self._published:
+                continue
+            if not self._published:  # The user has not told the files apart yet.
                 entry.keep_as_draft(_("Draft: it was not selected for students."))
+                continue
+            section = entry.key.partition("/")[0]
+            is_with_section = section != entry.key and section not in self._published
+            mark = StaffOnly.WITH_SECTION if is_with_section else StaffOnly.ITSELF
+            entry.keep_for_staff(_("Staff only: it was not selected for students."), mark)
         return ReadCourse(replace(build_model(self._package, self._course), is_folder=True))
 
 
@@ -99,7 +112,7 @@ def _read_entries(package: Package, course: SourceCourse) -> dict[str, SourceIte
                 _read_file(package, entry, subtitles)
     for name in question_files & entries.keys():
         entries[name].published = False
-        entries[name].keep_as_draft(_("Draft: it is part of a question."))
+        entries[name].keep_for_staff(_("Staff only: it is part of a question."))
     return entries
 
 
@@ -160,7 +173,8 @@ def _read_file(package: Package, entry: SourceItem, subtitles: list[str]) -> Non
             entry.link = link[1].decode().replace("&amp;", "&")
         case "md" | "markdown":
             entry.kind = Kind.PAGE
-            entry.html.append((markdown_to_html(read_text(package, name)), partial(_resolve, package, name)))
+            text = _take_front_matter(entry, read_text(package, name))
+            entry.html.append((markdown_to_html(text), partial(_resolve, package, name)))
         case "html" | "htm" if "<script" not in (html := read_text(package, name)).lower():
             entry.kind = Kind.PAGE
             entry.html.append((html, partial(_resolve, package, name)))
@@ -174,7 +188,30 @@ def _read_file(package: Package, entry: SourceItem, subtitles: list[str]) -> Non
             ]
             entry.files = [_source_file(member) for member in (name, *tracks)]
             if _has_answers(package, name):
-                entry.keep_as_draft(_("Draft: it seems to contain answers."))
+                entry.keep_for_staff(_("Staff only: it seems to contain answers."))
+
+
+def _take_front_matter(entry: SourceItem, text: str) -> str:
+    """Apply the YAML front matter of Jekyll, Hugo or Pandoc to a page, and return the Markdown after it."""
+    match = _FRONT_MATTER.match(text)
+    if match is None:
+        return text
+    try:
+        fields = yaml.load(match[1], yaml.BaseLoader)  # It makes only strings, lists and dictionaries.
+    except yaml.YAMLError:
+        fields = None
+    if not isinstance(fields, dict):  # It may be text between two horizontal rules.
+        entry.notes.append(
+            _("The lines between “---” at its start are not valid YAML, so they stay as text.")
+        )
+        return text
+    if isinstance(title := fields.get("title"), str) and title.strip():
+        entry.title = title
+        del fields["title"]
+    if str(fields.pop("draft", "")).lower() == "true" or str(fields.pop("published", "")).lower() == "false":
+        entry.hide()
+    entry.note_dropped(dict.fromkeys(fields, True))
+    return text[match.end() :]
 
 
 def _has_answers(package: Package, name: str) -> bool:

@@ -18,6 +18,7 @@ from lms_desktop.locales import LocaleTag
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Link, PageText
 from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.import_history import StaffOnly
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.schema import Title
 from lms_desktop.text.folding import fold_text
@@ -77,7 +78,8 @@ class CourseItem(Struct, frozen=True, omit_defaults=True):
             import gives the same ID.
         text: Markdown. Its images are in `CourseModel.images`.
         published: Whether students could see it in the source.
-        draft_reason: Why it arrives as a draft, or "" if it is published.
+        draft_reason: Why it stays a draft even if the import publishes, or "".
+        staff_only: Set if the source kept it from students. It then has a `draft_reason` too.
         notes: Why it is skipped, or how it differs from the original.
         assignment: The settings of an assignment or a discussion. The title, text and files are the item's.
         quiz: The settings of a quiz. Its question IDs are indexes into `CourseModel.questions`.
@@ -98,6 +100,7 @@ class CourseItem(Struct, frozen=True, omit_defaults=True):
     rubric: Rubric | None = None
     quiz: QuizDraft | None = None
     solves: Number | None = None
+    staff_only: StaffOnly | None = None
 
     @property
     def due(self) -> int | None:
@@ -120,6 +123,10 @@ class CourseItem(Struct, frozen=True, omit_defaults=True):
 
     def with_notes(self, *notes: str) -> "CourseItem":
         return replace(self, notes=tuple(dict.fromkeys((*self.notes, *notes))))
+
+    def for_staff(self, reason: str, mark: StaffOnly = StaffOnly.ITSELF) -> "CourseItem":
+        """Return the item as a Staff only draft."""
+        return replace(self, draft_reason=reason, staff_only=mark)
 
     def skipped(self, *reasons: str) -> "CourseItem":
         return replace(self, is_skipped=True, notes=reasons, text="", files=())
@@ -208,11 +215,13 @@ class ReadCourse(Struct, frozen=True, tag=True):
     Attributes:
         licence: A localised line for each book.
         outline: For books, the plan IDs of all items in order, including those that were not chosen.
+        is_own_export: This program wrote it, so its files are already as their teacher chose to show them.
     """
 
     model: CourseModel
     licence: str = ""
     outline: tuple[int, ...] = ()
+    is_own_export: bool = False
 
 
 class SelectiveReader(Protocol):

@@ -75,6 +75,7 @@ class _MoodleReader:
         self._areas: dict[str, dict[str, SourceFile]] = defaultdict(dict)  # by "context/component/area/item"
         self._area_owners: dict[str, SourceItem] = {}
         self._question_files: dict[tuple[str, ...], str] = {}
+        self._hidden_sections: set[str] = set()
         self._section_keys: dict[str, str] = {}  # by section number
         self._subsections: dict[str, Element] = {}  # by the ID of the activity that stands for each
         self._activities = self._directories("activities")  # those not yet read
@@ -93,7 +94,7 @@ class _MoodleReader:
                 course.questions, self._bank = bank.questions, QuestionIndex(bank)
         self._read_sections()
         while self._activities:
-            parent = SourceItem("", Kind.SECTION, "")
+            parent = SourceItem("", Kind.OTHER, "")
             if course.entries:  # otherwise this is the backup of one activity
                 parent.distrust()
             course.unlisted += self._activity(next(iter(self._activities)), parent)
@@ -220,6 +221,8 @@ class _MoodleReader:
 
     def _section_contents(self, entry: SourceItem, section: Element) -> list[SourceItem]:
         _read_visibility(entry, section)
+        if child_text(section, "visible") == "0":
+            self._hidden_sections.add(entry.key)
         self._add_text(entry, section, "summary", f"{self._context}/course/section/{section.get('id')}")
         keys = child_text(section, "sequence").split(",")
         return [item for key in keys if key in self._activities for item in self._activity(key, entry)]
@@ -232,7 +235,10 @@ class _MoodleReader:
         entry = SourceItem(f"activity/{key}", _KINDS.get(module, Kind.OTHER), title)
         entry.inherit(section)
         with reporting_errors(entry.skip):
-            _read_visibility(entry, read_xml(self._package, f"{directory}/module.xml"))
+            settings = read_xml(self._package, f"{directory}/module.xml")
+            # Hiding a section clears `visible` in its activities, and keeps their own value in `visibleold`.
+            is_cleared = section.key in self._hidden_sections and child_text(settings, "visibleold")
+            _read_visibility(entry, settings, "visibleold" if is_cleared else "visible")
             roles = self._document(f"{directory}/roles.xml", is_optional=True)
             denied = roles.xpath("role_overrides/*[permission < 0]/capability/text()")
             if any(name.endswith((":view", ":read", ":viewdiscussion")) for name in denied):
@@ -381,8 +387,8 @@ class _MoodleReader:
         entry.notes.append(_("The lesson becomes one page, without branching, answers or grading."))
 
 
-def _read_visibility(entry: SourceItem, element: Element) -> None:
-    """Make `entry` a draft if its Moodle section or activity was hidden or had access restrictions.
+def _read_visibility(entry: SourceItem, element: Element, visible_tag: str = "visible") -> None:
+    """Keep `entry` for staff if its Moodle section or activity was hidden or had access restrictions.
 
     Restrictions are JSON since Moodle 2.7, and were XML elements before.
     """
@@ -398,8 +404,8 @@ def _read_visibility(entry: SourceItem, element: Element) -> None:
     ):
         entry.published = False
         entry.restrict()
-    if child_text(element, "visible") == "0":
+    if child_text(element, visible_tag) == "0":
         entry.hide()
     elif child_text(element, "visibleoncoursepage") == "0":
         entry.published, entry.is_link_only = False, not entry.draft_reason
-        entry.keep_as_draft(_("Draft: students could reach it only through a link."))
+        entry.keep_for_staff(_("Staff only: students could reach it only through a link."))

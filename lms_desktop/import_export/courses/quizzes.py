@@ -34,10 +34,14 @@ def plan_quizzes(
         if entry.quiz and not entry.is_skipped:
             with reporting_errors(entry.skip):
                 pools[entry] = planner.plan(entry)
-    secret = {question for entry, pool in pools.items() if entry.draft_reason for question in pool}
+    secret = {entry: pool for entry, pool in pools.items() if entry.draft_reason}
     for entry, pool in pools.items():
-        if pool & secret:  # Publishing a practice quiz gives its key to students' computers.
-            entry.keep_as_draft(_("Draft: it would reveal answers to a graded or hidden quiz."))
+        assert entry.quiz is not None
+        is_shared = any(other is not entry and pool & questions for other, questions in secret.items())
+        if (
+            is_shared and entry.quiz.plan.settings.practice
+        ):  # Publishing it gives students' computers its key.
+            entry.keep_for_staff(_("Staff only: it would reveal answers to a graded or hidden quiz."))
     return tuple(planner.questions)
 
 

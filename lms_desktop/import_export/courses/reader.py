@@ -39,10 +39,10 @@ from lms_desktop.wire import encode
 _MAX_REJECTED_LISTED = 10
 
 
-def _open_package(package: Package, notes: list[str]) -> CourseModel | SelectiveReader:
+def _open_package(package: Package, notes: list[str]) -> ReadCourse | SelectiveReader:
     if MODEL_FILE in package:
         with reporting_errors(lambda problem: notes.append(about(MODEL_FILE, problem))):
-            return _read_own_export(package)
+            return ReadCourse(_read_own_export(package), is_own_export=True)
     known = find_formats(package.paths).get("")
     if known and known.advice:
         raise known.refusal()
@@ -50,7 +50,8 @@ def _open_package(package: Package, notes: list[str]) -> CourseModel | Selective
         return BookLibrary(package, [read_epub(package)] if known == EPUB else read_openstax(package))
     if is_moodle(package) or is_cartridge(package):
         notes += [about(*rejected) for rejected in package.rejected.items()][:_MAX_REJECTED_LISTED]
-        return build_model(package, (read_moodle if is_moodle(package) else read_cartridge)(package))
+        read = read_moodle if is_moodle(package) else read_cartridge
+        return ReadCourse(build_model(package, read(package)))
     if "moodle.xml" in package and b"<MOODLE_BACKUP" in package.read("moodle.xml", 200):
         raise CourseFileError(
             _("This backup is from Moodle 1."),
@@ -93,6 +94,8 @@ def _read_own_export(package: Package) -> CourseModel:
         problems = [about(file.name, why) for file in item.files if (why := package.problem(file.path))]
         if set(IMAGE_URL.findall(item.text)) - images.keys():
             problems.append(about(_("Image"), _("It is missing from the export.")))
+        if not (item.published or item.staff_only):  # Release 0.5.0 and earlier had no such mark.
+            item = item.for_staff(item.draft_reason or _("Staff only: it was hidden from students."))
         files = tuple(
             replace(file, path=str(package.paths[file.path])) for file in item.files if file.path in package
         )
@@ -132,8 +135,8 @@ class CourseReader:
         """
         if request.step == "open":
             opened = self._open()
-            if isinstance(opened, CourseModel):
-                return self._finish(ReadCourse(opened))
+            if isinstance(opened, ReadCourse):
+                return self._finish(opened)
             self._reader = opened
             return opened.choices
         assert self._reader is not None
@@ -142,7 +145,7 @@ class CourseReader:
         self._reader.add(request.index)
         return None
 
-    def _open(self) -> CourseModel | SelectiveReader:
+    def _open(self) -> ReadCourse | SelectiveReader:
         if files := OATutorFiles.open(self._source):
             return OATutorCollection(files)
         package = Package(self._source, self._scratch)

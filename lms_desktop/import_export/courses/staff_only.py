@@ -35,8 +35,9 @@ def public_text(element: Element) -> str:
 def staff_page(entry: SourceItem) -> SourceItem:
     """Return an empty draft for the `STAFF_ONLY` parts of an entry."""
     title = _("{title}: solutions and teaching notes").format(title=entry.title)
-    reason = _("Draft: the source marks it as a solution or as being for teachers.")
-    return SourceItem(f"staff/{entry.key}", Kind.PAGE, title, published=False, draft_reason=reason)
+    page = SourceItem(f"staff/{entry.key}", Kind.PAGE, title, published=False)
+    page.keep_for_staff(_("Staff only: the source marks it as a solution or as being for teachers."))
+    return page
 
 
 def take_private(body: Element) -> Element:

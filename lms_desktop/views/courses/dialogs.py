@@ -525,13 +525,11 @@ class CopyCourseDialog(FormDialog):
         )
         self.comments.setChecked(True)
         self.comments.toggled.connect(lambda _checked: self._update_summary())
-        self.schedule = named(
-            QCheckBox(_("Keep the publication &schedule")),
-            "copy_dialog.schedule",
-            _("Keep the publication schedule"),
-        )
-        self.schedule.setChecked(True)
-        self.schedule.toggled.connect(lambda _checked: self._refresh_preview())
+        self.publishing = DropDown("copy_dialog.publishing", _("Published items"))
+        self.publishing.addItem(_("Become drafts"), "drafts")
+        self.publishing.addItem(_("Are published at the same point in the course"), "schedule")
+        self.publishing.addItem(_("Are published at once"), "now")
+        self.publishing.currentIndexChanged.connect(lambda _index: self._refresh_preview())
         self._counts = label("", wrap=True)
         self._note = Banner()
         zone = context.zone
@@ -567,11 +565,8 @@ class CopyCourseDialog(FormDialog):
             ),
             self.table,
             self._counts,
-            self.schedule,
-            label(
-                _("Items published during the course are scheduled for the same point in the copy."),
-                "small",
-                wrap=True,
+            form_field(
+                _("Published &items"), self.publishing, _("Drafts that were not scheduled become Staff only.")
             ),
             self.comments,
         )
@@ -611,10 +606,13 @@ class CopyCourseDialog(FormDialog):
         for spin in (self.weeks, self.days):
             spin.parentWidget().setVisible(not year_id)
         days = self.weeks.value() * DAYS_PER_WEEK + self.days.value()
-        setup_ms = copy_api.SETUP_WINDOW_MS if self.schedule.isChecked() else None
+        publishing = self.publishing.currentData()
+        setup_ms = None if publishing == "now" else copy_api.SETUP_WINDOW_MS
         plan = await copy_api.preview_copy(
             self.session, course=self._course, days=days, year=year_id, setup_ms=setup_ms
         )
+        if publishing == "drafts":
+            plan = plan.as_drafts()
         if self._plan is None:
             self.title.setText(plan.content.title)
             self.code.setText(plan.content.code)

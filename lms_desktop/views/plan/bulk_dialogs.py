@@ -11,7 +11,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.plan import bulk_publishing as bulk
-from lms_desktop.i18n import _
+from lms_desktop.i18n import N_, _
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.confirmations import notify_done
@@ -21,14 +21,29 @@ from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, form_field
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit, default_publish_time, zone_hint
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.number_fields import SpinBox
+from lms_desktop.views.widgets.tables import Column, Table
 
 BulkAction = Callable[[Progress], Awaitable[bulk.BulkResult]]
+STAFF_ONLY_HINT = N_("To show a Staff only item to students, use its own Publish button.")
+_LISTED_ROWS = 8
 
 
 class BulkDialog(Dialog):
-    """Confirms an action on several items, shows its progress and lists the items for which it failed."""
+    """Confirms an action on several items, shows its progress and lists the items for which it failed.
 
-    def __init__(self, page: Page, prompt: ConfirmPrompt, action: BulkAction) -> None:
+    Args:
+        items: What the action changes.
+        skipped: The Staff only items that it leaves out.
+    """
+
+    def __init__(
+        self,
+        page: Page,
+        prompt: ConfirmPrompt,
+        action: BulkAction,
+        items: Sequence[PlanItem],
+        skipped: Sequence[PlanItem] = (),
+    ) -> None:
         super().__init__(
             page,
             "bulk_dialog",
@@ -41,8 +56,17 @@ class BulkDialog(Dialog):
         self._action = action
         self._progress = named(QProgressBar(textVisible=False), "bulk_dialog.progress", prompt.title)
         self._progress.hide()
-        self.setAccessibleDescription(prompt.message)
-        self.add(label(prompt.message, wrap=True, selectable=True))
+        titles = summarize_names([item.title for item in items])
+        self.setAccessibleDescription(f"{titles}\n\n{prompt.message}".strip())
+        if prompt.message:
+            self.add(label(prompt.message, wrap=True, selectable=True))
+        self.add(_list_titles("bulk_dialog.items", _("Items"), items, _LISTED_ROWS // (2 if skipped else 1)))
+        if skipped:
+            heading = _("Left out as Staff only")
+            self.add(
+                _list_titles("bulk_dialog.skipped", heading, skipped, _LISTED_ROWS // 2),
+                label(_(STAFF_ONLY_HINT), "small", wrap=True),
+            )
         self.add_status(self._progress)
 
     def submit(self) -> None:
@@ -73,29 +97,43 @@ class BulkDialog(Dialog):
         dialog.open()
 
 
+def _list_titles(name: str, heading: str, items: Sequence[PlanItem], rows: int) -> Table[PlanItem]:
+    table: Table[PlanItem] = Table(
+        name,
+        heading,
+        [Column(f"{heading} ({len(items)})", lambda item: item.title)],
+        identity=lambda item: item.plan_id,
+        sortable=False,
+    )
+    table.set_rows(items)
+    table.fit_to_rows(rows)
+    return table
+
+
 class BulkScheduleDialog(BulkDialog):
     """Schedules drafts for one time."""
 
-    def __init__(self, page: Page, plan: Plan, items: Sequence[PlanItem]) -> None:
-        prompt = ConfirmPrompt(
-            _("Schedule publication"), summarize_names([item.title for item in items]), _("&Schedule")
-        )
-        super().__init__(page, prompt, self._schedule)
-        self._context = page.context
-        self._plan = plan
-        self._items = items
+    def __init__(
+        self,
+        page: Page,
+        prompt: ConfirmPrompt,
+        schedule: Callable[[int, Progress], Awaitable[bulk.BulkResult]],
+        items: Sequence[PlanItem],
+        skipped: Sequence[PlanItem],
+        course_id: int,
+    ) -> None:
+        super().__init__(page, prompt, self._schedule, items, skipped)
+        self._schedule_at = schedule
         zone = page.context.zone
         self._at = DueDateEdit("bulk_dialog.at", _("Publish on"), zone, default_publish_time(zone))
         self.add(form_field(_("&Publish on"), self._at, zone_hint(zone)))
-        FormAutosave(self, page.context, f"schedule/{plan.course.course}/{items[0].plan_id}")
+        FormAutosave(self, page.context, f"schedule/{course_id}/{items[0].plan_id}")
 
     async def _schedule(self, on_progress: Progress) -> bulk.BulkResult:
         publish_at = self._at.validated_timestamp()
         if self._at.is_past():
             raise InvalidInputError(_("This time is in the past. Choose a later time or publish now."))
-        return await bulk.schedule_items(
-            self._context.session, self._plan, self._items, publish_at, on_progress
-        )
+        return await self._schedule_at(publish_at, on_progress)
 
 
 class BulkPostDialog(BulkDialog):
@@ -104,10 +142,7 @@ class BulkPostDialog(BulkDialog):
     def __init__(
         self, page: Page, plan: Plan, items: Sequence[PlanItem], courses: Sequence[CourseRow]
     ) -> None:
-        prompt = ConfirmPrompt(
-            _("Post to another course"), summarize_names([item.title for item in items]), _("&Post")
-        )
-        super().__init__(page, prompt, self._post)
+        super().__init__(page, ConfirmPrompt(_("Post to another course"), "", _("&Post")), self._post, items)
         self._context = page.context
         self._plan = plan
         self._items = items
@@ -125,7 +160,7 @@ class BulkPostDialog(BulkDialog):
         FormAutosave(self, page.context, f"post/{plan.course.course}/{items[0].plan_id}")
 
     async def _post(self, on_progress: Progress) -> bulk.BulkResult:
-        return await bulk.post_items(
+        result = await bulk.post_items(
             self._context.session,
             self._plan,
             self._items,
@@ -133,3 +168,6 @@ class BulkPostDialog(BulkDialog):
             self._days.value(),
             on_progress,
         )
+        note = _("It is Staff only in that course, and has not been published there.")
+        result.notes += [(item.title, note) for item in result.skipped]
+        return result

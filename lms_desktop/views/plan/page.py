@@ -112,7 +112,7 @@ class PlanPage(Page):
         handlers = RowHandlers(
             self._open,
             lambda key, is_selected: self.list.select(key, is_selected),
-            lambda key: self._publish(self.plan.with_contents([self._item(key)])),
+            lambda key: self._publish(self.plan.with_contents([self._item(key)]), self._item(key)),
             self._fill_item_menu,
             lambda key, menu: self._fill_add_menu(Placement(section=key), menu),
         )
@@ -355,10 +355,10 @@ class PlanPage(Page):
         self._state.focus = place.plan_id
         self._actions.add(kind, place)
 
-    def _publish(self, items: Sequence[PlanItem]) -> None:
+    def _publish(self, items: Sequence[PlanItem], owner: PlanItem | None = None) -> None:
         key = f"publish/{items[0].plan_id}"
         if not self.tasks.is_running(key):
-            self.tasks.start(self._actions.publish(items), key=key)
+            self.tasks.start(self._actions.publish(items, owner), key=key)
 
     def _move(self, items: Sequence[PlanItem], place: Placement) -> None:
         """Show a move at once, so that another can follow before it commits."""
@@ -427,11 +427,14 @@ class PlanPage(Page):
         for direction, text in ((-1, _("Move u&p (Alt+Up)")), (1, _("Move &down (Alt+Down)"))):
             if self.list.matching.step(self.list.movable(item), direction):
                 menu.addAction(text, partial(self.list.step, item, direction))
-        self._fill_bulk_menu(targets if len(targets) > 1 else self.list.matching.with_contents(targets), menu)
+        if len(targets) > 1:
+            self._fill_bulk_menu(targets, menu)
+        else:
+            self._fill_bulk_menu(self.list.matching.with_contents(targets), menu, item)
         if item.is_heading and item.record:
             menu.addAction(_("Remove heading"), lambda: self.tasks.start(self._actions.remove_heading(item)))
 
-    def _fill_bulk_menu(self, items: Sequence[PlanItem], menu: QMenu) -> None:
+    def _fill_bulk_menu(self, items: Sequence[PlanItem], menu: QMenu, owner: PlanItem | None = None) -> None:
         loose = [item for item in items if not item.row.is_section]
         if loose and (sections := [item for item in self.plan.items if item.row.is_section]):
             submenu = _add_submenu(
@@ -442,7 +445,7 @@ class PlanPage(Page):
                     escape_mnemonics(section.title),
                     partial(self._move, loose, Placement(section=section.plan_id)),
                 )
-        add_menu_actions(menu, self._actions.for_items(items))
+        add_menu_actions(menu, self._actions.for_items(items, owner))
 
 
 @dataclass(eq=False)

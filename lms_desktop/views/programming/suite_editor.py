@@ -26,7 +26,7 @@ from lms_desktop.client.errors import InvalidInputError, as_input_error
 from lms_desktop.client.grading.grade_drafts import save_rescored_drafts
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
 from lms_desktop.client.programming.running import ProgramRunner
-from lms_desktop.client.programming.suites import check_suite, load_suite, save_suite
+from lms_desktop.client.programming.suites import check_suite, load_suite, require_visible_files, save_suite
 from lms_desktop.i18n import N_, _
 from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.sandbox.autograder import describe_model_failures
@@ -387,7 +387,10 @@ class SuiteForm(QWidget):
         dialog = Dialog(self, "suite_import", _("Add tests"), _("Import"), self.messages, width=1000)
         preview = ImportPreview("suite_import.preview", (_("Name"), _("Type"), _("Visibility")))
         preview.set_rows(rows)
-        dialog.add(preview)
+        hint = _(
+            "To show a test to students as an example, select it afterwards and clear “Hidden from students”."
+        )
+        dialog.add(preview, label(hint, "small", wrap=True))
         dialog.submit_button.setEnabled(bool(imported.cases))
         dialog.accepted.connect(add)
         dialog.open()
@@ -396,6 +399,7 @@ class SuiteForm(QWidget):
         """Check the form and run the model solution. See `sandbox.autograder.calibrate`."""
         typed = self._suite()
         check_suite(typed)
+        require_visible_files(typed)
         self._tabs.setEnabled(False)
         try:
             with ProgramRunner(typed, self._status.set_message) as runner:

@@ -62,7 +62,7 @@ async def test_hidden_content_stays_encrypted_until_it_is_published(classroom: C
     omar, mia, course = classroom.instructor, classroom.students[0], classroom.course
     job = CourseImport(omar, course, await read(mbz))
     assert "keeps its own grading scheme" in (await job.preview()).notes[-1]
-    assert await job.run(ImportOptions(days=182)) == ImportExportReport((), ())
+    assert await job.run(ImportOptions(182, as_drafts=False)) == ImportExportReport((), ())
     assert not (await load_scheme(omar, course)).weighted
     assert (
         ", ".join((await titles(mia, course))[1:])
@@ -75,6 +75,9 @@ async def test_hidden_content_stays_encrypted_until_it_is_published(classroom: C
 
     plan = await load_plan(omar, course)
     await publish_items(omar, plan, [item for item in plan.items if item.draft])
+    assert find_secrets(classroom.school.nodes[0].data, secrets) == {"visible"}
+    for item in filter(plan.is_staff_only, plan.items):
+        await publish_items(omar, plan, [item], owner=item)
     items = {item.title: item for item in (await load_plan(mia, course)).items}
     assert list(items) == [item.title for item in plan.items]
     assert items["Test"].summary.points == 1000
@@ -144,7 +147,7 @@ async def test_late_problems_are_reported_and_the_rest_is_imported(
     rows = (await job.run(ImportOptions(as_drafts=True))).rows
     assert [(row.cells[0], row.status) for row in rows] == [("a", "skipped"), ("b", "changed")]
     (folder / "a.txt").write_text("A")
-    await job.run(ImportOptions())
+    await job.run(ImportOptions(as_drafts=False))
     assert (await titles(classroom.instructor, classroom.course))[1:] == ["a", "b", "c"]
 
 
@@ -160,6 +163,7 @@ async def test_an_export_imports_again_without_loss(classroom: Classroom, mbz: P
                     notes=(),
                     published=not item.draft_reason,
                     draft_reason="",
+                    staff_only=bool(item.draft_reason),  # An export marks every draft.
                     assignment=item.assignment and replace(item.assignment, zone="UTC"),
                 ),
                 [checked.file for checked in course.files.get(item.plan_id, ())],
@@ -290,6 +294,7 @@ async def test_importing_again_respects_what_changed_in_between(classroom: Class
     await job.run(options := await job.previous_options())
     await bank.load()
     assert (len(bank.items), options.as_drafts) == (4, True)
+    assert "Cells" not in [item.title for item in (await load_plan(omar, course)).items if item.record]
 
 
 @async_test
@@ -303,7 +308,7 @@ async def test_a_practice_quiz_cannot_reveal_a_quiz_that_the_course_has(
     files = {name: data for name, data in backup.finish().items() if "quiz_5" not in name}
     job = CourseImport(omar, course, await read(pack(mbz, files)))
     (row,) = (row for row in (await job.preview()).rows if row.cells[0] == "Rehearsal")
-    await job.run(ImportOptions())
+    await job.run(ImportOptions(as_drafts=False))
     (quiz,) = (item for item in (await load_plan(omar, course)).items if item.title == "Rehearsal")
     assert not quiz.record
     assert "reveal answers" in row.notes[-1]
@@ -317,7 +322,7 @@ async def test_an_unreadable_bank_is_not_taken_for_an_empty_one(classroom: Class
         classroom.school.nodes[0], await people.reinvite(admin, person=account)
     )
     with pytest.raises(CannotDecryptError):
-        await CourseImport(omar, course, await read(mbz)).run(ImportOptions())
+        await CourseImport(omar, course, await read(mbz)).run(ImportOptions(as_drafts=False))
 
 
 @async_test
@@ -330,7 +335,7 @@ async def test_later_solutions_join_their_section_in_a_rearranged_course(
     async def import_chapters(course: int, *searches: str) -> None:
         scratch = Path(tempfile.mkdtemp(dir=tmp_path))
         source = await read_course(book, scratch, choose=partial(choose_matching, searches=searches))
-        await CourseImport(omar, course, source).run(ImportOptions())
+        await CourseImport(omar, course, source).run(ImportOptions(as_drafts=False))
 
     course = (await create_course(omar, COURSE)).record_id
     await import_chapters(course, "motion", "heat")
@@ -354,7 +359,7 @@ async def test_an_import_does_not_repeat_a_category(classroom: Classroom, tmp_pa
 
     checked = await read(pack(tmp_path / "history.imscc", files))
     assert name in [category.name for category in checked.model.scheme.categories]
-    await CourseImport(classroom.instructor, classroom.course, checked).run(ImportOptions())
+    await CourseImport(classroom.instructor, classroom.course, checked).run(ImportOptions(as_drafts=False))
     scheme = await load_scheme(classroom.instructor, classroom.course)
     assert [category_name(each).lower() for each in scheme.categories].count("assignments") == 1
 

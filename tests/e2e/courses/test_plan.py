@@ -68,7 +68,9 @@ async def test_order_and_ids_survive_unpublishing_copying_and_bulk_publishing(
     assert await entries(staff, course) == await entries(staff, copied) == expected
     plan = await load_plan(staff, copied)
     result = await publish_items(staff, plan, plan.items)
-    assert (len(result.done), [title for title, _reason in result.failed]) == (4, ["Answered"])
+    assert (len(result.done), len(result.skipped)) == (1, 4)
+    results = [await publish_items(staff, plan, [item], owner=item) for item in result.skipped]
+    assert [title for each in results for title, _reason in each.failed] == ["Answered"]
     assert (await publish_items(staff, plan, plan.items)).done == [], "a stale plan must not duplicate"
     assert await entries(staff, copied) == expected
 

@@ -119,7 +119,7 @@ async def test_import_shifts_every_date_or_reports_it(classroom: Classroom, tmp_
     staff = classroom.instructor
     (tmp_path / "unpacked").mkdir()
     export = await read_course(pack(tmp_path / "course.mbz", backup.finish()), tmp_path / "unpacked")
-    await CourseImport(staff, classroom.course, export).run(ImportOptions(days=400))
+    await CourseImport(staff, classroom.course, export).run(ImportOptions(400, as_drafts=False))
     due = shift_by_days(DUE_S * 1000, 400, staff.zone)[0]
     expected = (due - MINUTE, due, due + MINUTE)
     assert (await dates_in(staff, classroom.course))["Report"] == expected

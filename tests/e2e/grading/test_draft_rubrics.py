@@ -103,7 +103,7 @@ async def test_copied_draft_keeps_its_records_hidden(classroom: Classroom) -> No
     assert await disclosed_keys(student, copied) == [None, None]
     (draft,) = (each for each in await drafts.list_drafts(staff, course=copied) if each.content == TEST)
     items = await load_plan(staff, copied)
-    await publish_items(staff, items, items.items)
+    await publish_items(staff, items, items.items, owner=items.items[-1])
     await assert_readable(student, copied, draft.row.stable_id)
     assert await disclosed_keys(student, classroom.course) == [None, None]
 

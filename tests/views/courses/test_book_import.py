@@ -11,6 +11,7 @@ from lms_desktop.client.courses.course import create_course, enrol, list_courses
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.sources import list_documents
 from lms_desktop.client.import_export.exporter import export_course
+from lms_desktop.client.plan.bulk_publishing import publish_items
 from lms_desktop.client.tutor.tutor import get_tutor_state
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.courses.courses import Course
@@ -65,6 +66,8 @@ def import_chapters(omar: Actor, course: int, book: Path, *searches: str) -> Non
     omar.wait_for_text(LICENCE)
     omar.press("course_import.ok", settle=False)
     omar.wait_until_closed("course_import")
+    plan = omar.run(load_plan(omar.window.session, course))
+    assert not omar.run(publish_items(omar.window.session, plan, plan.items)).failed
 
 
 def titles(actor: Actor, course: int) -> list[str]:

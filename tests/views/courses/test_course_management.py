@@ -13,10 +13,12 @@ from PySide6.QtWidgets import QFileDialog, QLabel, QPushButton
 from lms_desktop.client.courses import announcements as announcements_api
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import extensions, staff
+from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.formatting import format_due, now_ms
 from lms_desktop.client.messages.threads import ask_instructor
 from lms_desktop.client.overview.inbox import InboxKind
 from lms_desktop.client.people import people
+from lms_desktop.client.plan.bulk_publishing import publish_items
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.views.courses.announcements import AnnouncementCard
@@ -279,6 +281,9 @@ def test_add_instructor_and_copy_course(omar: Actor, open_app) -> None:
     omar.press("copy_dialog.ok", settle=False)
     omar.wait_until_closed("copy_dialog")
     omar.wait_for_text("T-2")
+    plan = omar.run(load_plan(omar.window.session, omar.page.course_id))
+    assert not any(item.record or item.scheduled_at for item in plan.items)
+    omar.run(publish_items(omar.window.session, plan, plan.items))
     assert len(course_details(omar).assignments) == 1
     assert course_details(omar).assignments[0].content.due == row.content.due
     assert not course_details(omar).assignments[0].closed

@@ -78,7 +78,7 @@ def test_a_student_practises_an_imported_lesson(
     assert dialog.windowTitle() == "Import lessons"
     assert "Import course" not in omar.visible_text(dialog)
     choose_lessons(omar, "signs algebra")
-    omar.wait_for_text("Items for students: 0. Drafts, which only instructors see: 1.")
+    omar.wait_for_text("Drafts: 1. Staff only: 0.")
     omar.wait_for_text("recomputing (−4)³ does not give 64")
     assert imported_names(omar, bank) == []
     omar.press("course_import.ok", settle=False)
@@ -107,7 +107,7 @@ def test_importing_a_lesson_again_adds_only_what_is_new(omar: Actor, bank: ItemB
     for search, unchanged in (("signs", 0), ("algebra", 2)):
         dialog = open_archive(omar, bank, archive)
         choose_lessons(omar, search)
-        omar.wait_for_text("Items for students: 0.")
+        omar.wait_for_text("Students see nothing until you publish it.")
         assert [row.status for row in dialog.preview.rows].count(ImportStatus.UNCHANGED) == unchanged
         omar.press("course_import.ok", settle=False)
         omar.wait_until_closed("course_import")

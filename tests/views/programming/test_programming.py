@@ -395,7 +395,7 @@ def test_editor_keeps_imports_intact_and_notices_a_colleagues_save(grader, scena
     grader.press("suite.ok")
     grader.wait_until_closed("suite")
     assert grader.run(load_suite(grader.page.session, **where)).cases == (
-        CodeTest(CaseKind.UNIT, "test_1.py", source),
+        CodeTest(CaseKind.UNIT, "test_1.py", source, hidden=True),
         CodeTest(CaseKind.SUPPORT, "data.py", source, points=0),
     )
 
@@ -423,9 +423,8 @@ def test_a_folder_is_previewed_and_saved_byte_for_byte(grader: Actor, scenario, 
     open_tests(grader)
     grader.wait_for_text("Add them again: data/large.bin")
     import_folder()
-    for row in (2, 3):
-        grader.find("suite.list").selectRow(row)
-        grader.find("suite.hidden").click()
+    grader.find("suite.list").selectRow(0)
+    grader.find("suite.hidden").click()
     grader.find("suite.tabs").setCurrentIndex(1)
     grader.find("suite.ignore_case").click()
     grader.type("suite.tolerance", "a little")

@@ -24,6 +24,7 @@ class BookPage:
     css: str = ""
     notes: list[str] = field(default_factory=list)
     draft_reason: str = ""
+    staff_only_reason: str = ""
     problem: str = ""
 
 

@@ -159,7 +159,7 @@ class ModuleConverter:
         for solution in root.xpath(f"(//solution | //commentary)[@{STAFF_ONLY}]"):
             solution.set(STAFF_ONLY, self._references.numbers.get(self._address(solution.getparent()), ""))
         if is_teacher_note(root):
-            self._page.draft_reason = _("Draft: the book marks it as being for teachers.")
+            self._page.staff_only_reason = _("Staff only: the book marks it as being for teachers.")
         self._move_footnotes()
         _mark_roles(root)
         for element in reversed(root.xpath("//*[not(ancestor-or-self::math)]")):

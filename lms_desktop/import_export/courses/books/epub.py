@@ -187,6 +187,8 @@ class _EpubReader:
         member = url_path(self._address(item))
         page = BookPage(self._address(item), basename(member), new_element("div"))
         page.draft_reason = self._draft_reason(reference.get("properties", ""))
+        if self._is_for_teachers:
+            page.staff_only_reason = _("Staff only: the book marks it as being for teachers.")
         if member in self._encrypted:
             page.problem = _("The book is encrypted (DRM). Ask its publisher for a copy without DRM.")
             self._notes.append(page.problem)
@@ -198,8 +200,6 @@ class _EpubReader:
         return page
 
     def _draft_reason(self, properties: str) -> str:
-        if self._is_for_teachers:
-            return _("Draft: the book marks it as being for teachers.")
         if "layout-pre-paginated" in properties or (self._is_fixed and "layout-reflowable" not in properties):
             self._notes.append(
                 _("A fixed layout and its backgrounds are lost. Use the book's PDF if there is one.")

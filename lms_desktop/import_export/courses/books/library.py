@@ -126,7 +126,7 @@ class _BookCourse:
         course.omitted = list(omitted)
         if self._is_incomplete:
             for entry in course.entries:
-                entry.keep_as_draft(_("Draft: the book is incomplete."))
+                entry.keep_for_staff(_("Staff only: the book is incomplete."))
         model = build_model(self._package, course)
         licence = _("Licence of “{title}”: {licence}").format(
             title=model.title, licence=clean_title(" · ".join(rights), _LICENCE_LENGTH)
@@ -196,6 +196,8 @@ class _BookCourse:
     def _page_entries(self, page: BookPage) -> Iterator[SourceItem]:
         """Yield the page that students read, then a draft page with any solutions and teaching notes."""
         entry = SourceItem(page.key, Kind.PAGE, page.title, draft_reason=page.draft_reason)
+        if page.staff_only_reason:
+            entry.keep_for_staff(page.staff_only_reason)
         entry.notes += page.notes
         if page.problem:
             entry.skip(page.problem)

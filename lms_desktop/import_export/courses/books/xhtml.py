@@ -97,7 +97,7 @@ def read_document(package: Package, page: BookPage) -> None:
     move_equation_numbers(page.body)
     mark_roles(page.body, is_from_pandoc=is_from_pandoc)
     if is_repaired and page.body.xpath(f".//*[@{STAFF_ONLY}]"):  # The HTML parser may have closed it early.
-        page.draft_reason = _("Draft: its file is damaged. Check that it shows no solutions.")
+        page.staff_only_reason = _("Staff only: its file is damaged. Check that it shows no solutions.")
 
 
 def _read_styles(package: Package, root: Element, member: str) -> str:

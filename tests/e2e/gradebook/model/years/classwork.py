@@ -48,7 +48,7 @@ async def publish_quiz(teacher: Session, course_id: int, work: Assignment, due_m
     plan = await load_plan(teacher, course_id)
     existing = [item for item in plan.items if item.title == work.title]
     if existing:
-        result = await publish_items(teacher, plan, existing[:1])
+        result = await publish_items(teacher, plan, existing[:1], owner=existing[0])
         assert not result.failed, result.failed
         return
     is_on_paper = work.kind == "paper"
