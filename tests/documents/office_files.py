@@ -21,7 +21,7 @@ FORMULA = (
 
 _OOXML = "http://schemas.openxmlformats.org"
 _RELATIONSHIPS = f"{_OOXML}/officeDocument/2006/relationships"
-_NAMESPACES = (
+NAMESPACES = (
     f'xmlns:w="{_OOXML}/wordprocessingml/2006/main" xmlns:a="{_OOXML}/drawingml/2006/main" '
     f'xmlns:p="{_OOXML}/presentationml/2006/main" xmlns:m="{_OOXML}/officeDocument/2006/math" '
     f'xmlns:r="{_RELATIONSHIPS}"'
@@ -35,6 +35,11 @@ def zipped(parts: Mapping[str, str | bytes]) -> bytes:
         for name, content in parts.items():
             archive.writestr(zipfile.ZipInfo(name), content)
     return output.getvalue()
+
+
+def unzipped(data: bytes) -> dict[str, bytes]:
+    with zipfile.ZipFile(io.BytesIO(data)) as archive:
+        return {name: archive.read(name) for name in archive.namelist()}
 
 
 def _relationships(kind: str, *targets: str) -> str:
@@ -90,8 +95,8 @@ def docx() -> bytes:
         '<w:basedOn w:val="Key"/></w:style>'
     )
     parts = {
-        "word/document.xml": _wrap(f"w:document {_NAMESPACES}", _wrap("w:body", body)),
-        "word/styles.xml": _wrap(f"w:styles {_NAMESPACES}", styles),
+        "word/document.xml": _wrap(f"w:document {NAMESPACES}", _wrap("w:body", body)),
+        "word/styles.xml": _wrap(f"w:styles {NAMESPACES}", styles),
         "word/_rels/document.xml.rels": _relationships("styles", "styles.xml"),
     }
     return _ooxml("wordprocessingml.document", parts)
@@ -99,8 +104,8 @@ def docx() -> bytes:
 
 def numbered_docx(body: str, numbering: str) -> bytes:
     parts = {
-        "word/document.xml": _wrap(f"w:document {_NAMESPACES}", _wrap("w:body", body)),
-        "word/numbering.xml": _wrap(f"w:numbering {_NAMESPACES}", numbering),
+        "word/document.xml": _wrap(f"w:document {NAMESPACES}", _wrap("w:body", body)),
+        "word/numbering.xml": _wrap(f"w:numbering {NAMESPACES}", numbering),
         "word/_rels/document.xml.rels": _relationships("numbering", "numbering.xml"),
     }
     return _ooxml("wordprocessingml.document", parts)
@@ -123,13 +128,13 @@ def pptx() -> bytes:
         )
 
     def slide(tag: str, shapes: str) -> str:
-        return _wrap(f"{tag} {_NAMESPACES}", f"<p:cSld><p:spTree>{shapes}</p:spTree></p:cSld>")
+        return _wrap(f"{tag} {NAMESPACES}", f"<p:cSld><p:spTree>{shapes}</p:spTree></p:cSld>")
 
     power = run("A byte has 2") + run("8", 30000) + run(" values.")
     order = "".join(f'<p:sldId id="{255 + number}" r:id="rId{number}"/>' for number in (1, 2, 3))
     parts = {
         "ppt/presentation.xml": _wrap(
-            f"p:presentation {_NAMESPACES}",
+            f"p:presentation {NAMESPACES}",
             _wrap("p:sldIdLst", order) + '<p:sldSz cx="9144000" cy="5143500"/>',
         ),
         "ppt/_rels/presentation.xml.rels": _relationships(

@@ -17,6 +17,7 @@ import psutil
 import pytest
 
 from lms_desktop.client.courses.previews import make_previews
+from lms_desktop.client.files.hidden_content import find_hidden_content
 from lms_desktop.client.files.preflight import inspect_all, raise_if_invalid
 from lms_desktop.documents.office.conversion import convert_document
 from lms_desktop.documents.office.package import OfficePackage
@@ -194,9 +195,10 @@ def test_workbook_with_unnamed_style_is_read() -> None:
 
 
 def upload(path: Path) -> tuple[str, bytes]:
-    """Return the warning that staff see, and the stored preview."""
+    """Return what staff are told, and the preview."""
     (entry,) = map(raise_if_invalid, asyncio.run(inspect_all([path])))
-    return entry.warning, asyncio.run(make_previews([entry]))[1]
+    hidden = [content.description for content in asyncio.run(find_hidden_content([entry]))]
+    return " ".join([entry.warning, *hidden]).strip(), asyncio.run(make_previews([entry]))[1]
 
 
 def test_symbol_fonts_are_quoted_as_they_look() -> None:
@@ -222,6 +224,7 @@ def test_legacy_document_goes_through_libreoffice_only_when_staff_upload_it(
     assert "could not open" in upload(path)[0]
 
     (tmp_path / "document.odp").write_bytes(files.odp())
+    path = path.rename(tmp_path / "b.ppt")  # The result for a file is remembered.
     assert PreviewDocument(files.LEGACY, path.name).open().problem == "legacy"
     assert "speaker notes" in upload(path)[0]
 

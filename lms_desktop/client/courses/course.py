@@ -1,7 +1,7 @@
 """Create, query and edit courses, their enrolments, materials and assignments."""
 
 import dataclasses
-from collections.abc import Callable, Container, Iterable, Sequence
+from collections.abc import Callable, Collection, Container, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -14,11 +14,13 @@ from lms_desktop.client.courses.dates import require_ordered_dates
 from lms_desktop.client.courses.drafts import (
     Content,
     Draft,
+    find_plan_id,
     get_solved_assignment,
     list_drafts,
     publish,
     upload_unencrypted,
     validate_files,
+    without_hidden_content,
 )
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.courses.solutions import get_last_deadlines, withhold
@@ -56,6 +58,7 @@ from lms_desktop.school.courses.courses import (
     list_members,
 )
 from lms_desktop.school.courses.materials import (
+    FileSet,
     Material,
     MaterialEdit,
     MaterialRead,
@@ -346,6 +349,7 @@ async def edit_material(
     content: Material,
     paths: Sequence[Path] = (),
     previous: Material | None = None,
+    unchanged: Collection[bytes] = (),
 ) -> WriteResult:
     """Save a new revision of a material.
 
@@ -355,6 +359,7 @@ async def edit_material(
         replaces: The revision that the edit is based on.
         paths: If not empty, these files replace the attachments.
         previous: What the form started from. See `send_edit`.
+        unchanged: See `without_hidden_content`.
 
     Raises:
         EditConflictError: Someone else edited the material first.
@@ -364,10 +369,26 @@ async def edit_material(
     if content.solutions is not None:
         row = await get_material(session, material)
         if get_solved_assignment(row.content) != get_solved_assignment(content):
-            return await withhold(session, row, content, await validate_files(paths))
+            return await withhold(session, row, content, await validate_files(paths), unchanged)
     if paths:
-        content = replace(content, files=await upload_unencrypted(session, await validate_files(paths)))
+        course = (await get_material(session, material)).course
+        files = await _upload_new_files(session, course, material, content.title, paths, unchanged)
+        content = replace(content, files=files)
     return await send_edit(session, partial(MaterialEdit, material), material, replaces, content, previous)
+
+
+async def _upload_new_files(
+    session: Session,
+    course: int,
+    record: int,
+    title: str,
+    paths: Sequence[Path],
+    unchanged: Collection[bytes],
+) -> FileSet:
+    files = await validate_files(paths)
+    plan_id = await find_plan_id(session, course, record)
+    async with without_hidden_content(session, course, plan_id, title, files, unchanged) as cleaned:
+        return await upload_unencrypted(session, cleaned)
 
 
 async def open_material(session: Session, *, material: int) -> StoredFiles:
@@ -407,7 +428,7 @@ async def add_assignment(
     return await publish(session, course=course, content=content, files=await validate_files(paths))
 
 
-async def edit_assignment(
+async def edit_assignment(  # noqa: PLR0913
     session: Session,
     *,
     assignment: int,
@@ -416,6 +437,7 @@ async def edit_assignment(
     paths: Sequence[Path] = (),
     rescale: bool = True,
     previous: Assignment | None = None,
+    unchanged: Collection[bytes] = (),
 ) -> WriteResult:
     """Save a new revision of an assignment.
 
@@ -424,6 +446,7 @@ async def edit_assignment(
         paths: If not empty, these files replace the attachments.
         rescale: If the maximum points change, grades keep their percentages instead of their points.
         previous: See `send_edit`.
+        unchanged: See `without_hidden_content`.
 
     Raises:
         EditConflictError: Someone else edited the assignment first.
@@ -432,7 +455,9 @@ async def edit_assignment(
     """
     require_ordered_dates(content)
     if paths:
-        content = replace(content, files=await upload_unencrypted(session, await validate_files(paths)))
+        course = (await get_assignment(session, assignment)).course
+        files = await _upload_new_files(session, course, assignment, content.title, paths, unchanged)
+        content = replace(content, files=files)
     if revisions := await list_revisions(session, Assignment, assignment):
         base = next((row for row in revisions if row.revision == replaces), revisions[0])
         content = with_scale(base.content, content, rescale=rescale)

@@ -2,11 +2,15 @@
 
 Drafts are encrypted to the course staff. An item with no student activity can be unpublished, which turns it
 back into a draft.
+
+Files lose their hidden content when they are stored, even in a draft, because nodes publish a scheduled draft
+as it is. The originals are kept in a Staff only draft of their own.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
+import hashlib
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Generic, TypeVar
@@ -14,8 +18,9 @@ from typing import Any, Generic, TypeVar
 from msgspec.structs import replace
 
 from lms_desktop.client.courses.dates import require_ordered_dates
-from lms_desktop.client.courses.placement import Placement, hold_place, reserve
+from lms_desktop.client.courses.placement import Placement, hold_place, move, new_plan_id, reserve
 from lms_desktop.client.courses.previews import make_previews
+from lms_desktop.client.courses.staff_only import save_marks
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.errors import (
     CannotDecryptError,
@@ -25,7 +30,14 @@ from lms_desktop.client.errors import (
     UpdateRequiredError,
     as_update_required,
 )
-from lms_desktop.client.files.blobs import Progress, copy_blob, plaintext_manifest_hash, upload_files
+from lms_desktop.client.files.blobs import (
+    Progress,
+    StoredFiles,
+    copy_blob,
+    plaintext_manifest_hash,
+    upload_files,
+)
+from lms_desktop.client.files.hidden_content import find_files_to_clean, write_clean_copy
 from lms_desktop.client.files.preflight import CheckedFile, check_size, inspect_all, raise_if_invalid
 from lms_desktop.client.keys.encryption import encrypt_item
 from lms_desktop.client.session import CommandRef, Session, WriteResult, encode_command
@@ -46,17 +58,20 @@ from lms_desktop.school.courses.drafts import (
     schedule_commitment,
 )
 from lms_desktop.school.courses.materials import FileSet, Material, MaterialEdit, MaterialPublish, Preview
+from lms_desktop.school.courses.plan import list_plan_entries
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.courses.sections import Section, SectionPublish
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
+from lms_desktop.school.import_history import StaffOnly
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.schema import AttachedBlob, encode_compact
+from lms_desktop.system.filesystem import remove_folder
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.item_encryption import ENCRYPTED_CHUNK_BYTES, generate_item_key, wrap_item_key
 from lms_desktop.trust.manifest import PLAIN_CHUNK_BYTES
 from lms_desktop.trust.primitives import random_bytes
-from lms_desktop.wire import decode
+from lms_desktop.wire import decode, encode
 
 Content = Assignment | Material | Announcement | Section
 C = TypeVar("C", bound=Content, covariant=True)
@@ -64,6 +79,7 @@ T = TypeVar("T")
 PUBLISH_GRACE_MS = 60_000
 """How long storage nodes have to publish a scheduled draft before a staff client does it instead."""
 _KEY_BYTES = 32
+_TITLE_SUFFIX_LENGTH = 30
 _PUBLISH_COMMANDS: dict[type[Any], type[Any]] = {
     Assignment: AssignmentPublish,
     Material: MaterialPublish,
@@ -177,7 +193,77 @@ def _build_file_set(
     return FileSet(manifest, files, tuple(entry.file.name for entry in entries if entry.is_folder), previews)
 
 
-async def publish(
+@asynccontextmanager
+async def without_hidden_content(
+    session: Session,
+    course: int,
+    plan_id: int,
+    title: str,
+    files: Sequence[CheckedFile],
+    unchanged: Collection[bytes],
+) -> AsyncIterator[Sequence[CheckedFile]]:
+    """Yield an item's files as students get them, and keep the originals of those that had to be cleaned.
+
+    Save the item within the block, since the cleaned copies are temporary.
+
+    Args:
+        unchanged: The SHA-256 hashes of the files that the user has chosen to hand out as they are.
+
+    Raises:
+        InvalidFileError: Another file has hidden content that cannot be left out.
+    """
+    originals = await find_files_to_clean(files, unchanged)
+    if not originals:
+        yield files
+        return
+    folder = session.private_dir / f"cleaned-{new_plan_id()}"
+    try:
+        copies = {entry: await write_clean_copy(entry, folder, str(n)) for n, entry in enumerate(originals)}
+        original_id = await _save_originals(session, course, plan_id, title, originals)
+        yield [copies.get(entry, entry) for entry in files]
+    finally:
+        await asyncio.to_thread(remove_folder, folder, ignore_errors=True)
+    order = [entry.plan_id for entry in await session.query(list_plan_entries, course)]
+    if plan_id in order:
+        following = (key for key in order[order.index(plan_id) + 1 :] if key != original_id)
+        await move(session, course=course, items=[original_id], before=next(following, None))
+
+
+async def _save_originals(
+    session: Session, course: int, plan_id: int, title: str, files: Sequence[CheckedFile]
+) -> int:
+    """Save files as a Staff only draft, in place of any with the same names, and return its plan ID."""
+    identity = encode((plan_id, sorted(entry.file.name for entry in files)))
+    original_id = (int.from_bytes(hashlib.sha256(identity).digest()[:8]) >> 2) + 1
+    earlier = None
+    for entry in await session.query(list_plan_entries, course):
+        if entry.plan_id == original_id and entry.record:
+            earlier = next(
+                (d for d in await list_drafts(session, course=course) if d.number == entry.record), None
+            )
+            if earlier is None:  # Staff have published it.
+                original_id = new_plan_id()
+    await save_marks(session, course, {original_id: StaffOnly.HIDDEN_CONTENT})
+    short_title = title[: limits.MAX_TITLE_LENGTH - _TITLE_SUFFIX_LENGTH].rstrip()
+    await save_draft(
+        session,
+        course=course,
+        content=earlier.content if earlier else Material(_("{title} (original)").format(title=short_title)),
+        files=files,
+        draft=earlier,
+        place=Placement(original_id, before=plan_id),
+        unchanged={entry.file.sha256 for entry in files},
+    )
+    return original_id
+
+
+async def find_plan_id(session: Session, course: int, record: int) -> int:
+    """Return the plan ID of a draft or a published item, or a new one if it has been removed."""
+    entries = await session.query(list_plan_entries, course)
+    return next((entry.plan_id for entry in entries if entry.record == record), new_plan_id())
+
+
+async def publish(  # noqa: PLR0913
     session: Session,
     *,
     course: int,
@@ -186,6 +272,7 @@ async def publish(
     draft: Draft[Content] | None = None,
     on_progress: Progress | None = None,
     place: Placement | None = None,
+    unchanged: Collection[bytes] = (),
 ) -> WriteResult:
     """Publish an assignment, material, section or announcement to a course's students.
 
@@ -193,6 +280,7 @@ async def publish(
 
     Args:
         files: If not empty, these replace the content's attachments.
+        unchanged: See `without_hidden_content`.
         draft: The draft being published, which is then deleted.
         place: Where a new item goes in the plan.
 
@@ -203,16 +291,31 @@ async def publish(
     _validate_dates(content)
     if draft is None and get_solved_assignment(content) is not None:
         return await save_draft(
-            session, course=course, content=content, files=files, on_progress=on_progress, place=place
+            session,
+            course=course,
+            content=content,
+            files=files,
+            on_progress=on_progress,
+            place=place,
+            unchanged=unchanged,
         )
-    if files:
-        content = _with_files(content, await upload_unencrypted(session, files, on_progress))
-    elif draft is not None and (draft.is_quiz or _has_files(content)):
-        await decrypt_files(session, draft)
+    place = place or Placement()
+    if not files:
+        if draft is not None and (draft.is_quiz or _has_files(content)):
+            await decrypt_files(session, draft)
+        return await _send_publish(session, course, content, draft, place)
+    plan_id = place.plan_id if draft is None else await find_plan_id(session, course, draft.number)
+    async with without_hidden_content(session, course, plan_id, content.title, files, unchanged) as cleaned:
+        content = _with_files(content, await upload_unencrypted(session, cleaned, on_progress))
+        return await _send_publish(session, course, content, draft, place)
+
+
+async def _send_publish(
+    session: Session, course: int, content: Content, draft: Draft[Content] | None, place: Placement
+) -> WriteResult:
     origin = None if draft is None else draft_reference(draft.number, draft.payload)
     label = _("New: “{title}”").format(title=content.title)
     command = _PUBLISH_COMMANDS[type(content)](course, content, origin)
-    place = place or Placement()
     if draft is None and not isinstance(content, Announcement):
         command = replace(command, plan_id=await reserve(session, course, place))
     if draft is not None and draft.is_quiz:
@@ -221,6 +324,20 @@ async def publish(
     if draft is None and _has_files(content):
         await hold_place(session, course, place, sent)
     return sent
+
+
+def get_draft_files(session: Session, draft: Draft[Material]) -> StoredFiles:
+    """Return the attachments of a draft that has some."""
+    files = draft.content.files
+    assert files is not None
+    assert draft.files is not None
+    return StoredFiles(
+        session.link,
+        draft.files.manifest,
+        draft.payload.file_key(draft.row.course),
+        files.files,
+        files.empty_folders,
+    )
 
 
 async def decrypt_files(session: Session, draft: Draft[Content]) -> None:
@@ -240,11 +357,13 @@ async def save_draft(  # noqa: PLR0913
     draft: Draft[Content] | None = None,
     on_progress: Progress | None = None,
     place: Placement | None = None,
+    unchanged: Collection[bytes] = (),
 ) -> WriteResult:
     """Save content as a draft that is encrypted to the course staff.
 
     Args:
         files: If not empty, these replace the content's attachments.
+        unchanged: See `without_hidden_content`.
         publish_at: When the storage nodes should publish it, in ms UTC. None leaves it unscheduled.
         draft: The draft to replace.
         place: Where a new item goes in the plan.
@@ -258,24 +377,27 @@ async def save_draft(  # noqa: PLR0913
     quiz = None if draft is None else draft.payload.quiz
     payload = DraftContent(_PUBLISH_COMMANDS[type(content)].KIND, b"", nonce, key, quiz)
     blob = draft.files if draft is not None and _has_files(content) else None
-    if files:
-        check_size(_total_size(files), limits.MAX_UPLOAD_BYTES)
-        previews, trailer = await make_previews(files, on_progress)
-        manifest = await upload_files(
-            session.link, files, key=payload.file_key(course), on_progress=on_progress, trailer=trailer
+    place = place or Placement()
+    plan_id = await find_plan_id(session, course, draft.number) if draft and files else place.plan_id
+    async with without_hidden_content(session, course, plan_id, content.title, files, unchanged) as cleaned:
+        if cleaned:
+            check_size(_total_size(cleaned), limits.MAX_UPLOAD_BYTES)
+            previews, trailer = await make_previews(cleaned, on_progress)
+            manifest = await upload_files(
+                session.link, cleaned, key=payload.file_key(course), on_progress=on_progress, trailer=trailer
+            )
+            plaintext_manifest = await asyncio.to_thread(plaintext_manifest_hash, cleaned, trailer)
+            content = _with_files(content, _build_file_set(plaintext_manifest, cleaned, previews))
+            blob = AttachedBlob(manifest, _total_size(cleaned) + len(trailer))
+        return await _send_draft(
+            session,
+            course,
+            content,
+            (payload, blob),
+            publish_at,
+            None if draft is None else draft.number,
+            place=None if draft else place,
         )
-        plaintext_manifest = await asyncio.to_thread(plaintext_manifest_hash, files, trailer)
-        content = _with_files(content, _build_file_set(plaintext_manifest, files, previews))
-        blob = AttachedBlob(manifest, _total_size(files) + len(trailer))
-    return await _send_draft(
-        session,
-        course,
-        content,
-        (payload, blob),
-        publish_at,
-        None if draft is None else draft.number,
-        place=None if draft else place,
-    )
 
 
 async def revise_draft(

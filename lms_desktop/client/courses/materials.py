@@ -1,7 +1,8 @@
 """Bulk upload of materials, and the headings of a course plan."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from contextlib import AsyncExitStack
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path, PurePosixPath
@@ -10,12 +11,13 @@ from msgspec.structs import replace
 
 from lms_desktop.client.batch import BatchResult, BatchWrite, send_all
 from lms_desktop.client.courses import drafts
-from lms_desktop.client.courses.drafts import upload_unencrypted
+from lms_desktop.client.courses.drafts import upload_unencrypted, without_hidden_content
 from lms_desktop.client.courses.placement import Placement, new_plan_id
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.versions import send_edit
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError
 from lms_desktop.client.files.blobs import Progress
+from lms_desktop.client.files.hidden_content import find_files_to_clean
 from lms_desktop.client.files.preflight import CheckedFile, file_problem_error, inspect_all
 from lms_desktop.client.files.recordings import recording_of
 from lms_desktop.client.session import CommandRef, Session, WriteResult
@@ -153,11 +155,13 @@ async def publish(
     materials: Sequence[NewMaterial],
     place: Placement | None = None,
     on_progress: Progress | None = None,
+    unchanged: Collection[bytes] = (),
 ) -> tuple[tuple[int, ...], BatchResult]:
     """Upload and publish several materials. Nothing is published if any file is unreadable.
 
     Args:
         place: Where the materials go in the plan. Each keeps its own plan ID.
+        unchanged: See `drafts.without_hidden_content`.
 
     Returns:
         The ids of the new materials, and the result of the writes.
@@ -179,20 +183,27 @@ async def publish(
         if on_progress is not None:
             on_progress(offset + min(uploaded, size), total)
 
-    for material in materials:
-        files = await upload_unencrypted(
-            session, material.files, partial(report_progress, done, material.size)
-        )
-        done += material.size
-        label = _("Material “{title}”").format(title=material.title)
-        plan_id = material.plan_id
-        content = Material(material.title, files)
-        if place is not None:
-            writes.append(
-                BatchWrite(PlanMove(course, (plan_id,), place.section, place.before), label, material.title)
+    await find_files_to_clean([entry for each in materials for entry in each.files], unchanged)  # Fail early.
+    async with AsyncExitStack() as stack:
+        for material in materials:
+            cleaned = await stack.enter_async_context(
+                without_hidden_content(
+                    session, course, material.plan_id, material.title, material.files, unchanged
+                )
             )
-        writes.append(BatchWrite(partial(build_command, content, plan_id), label, material.title))
-    batch = await send_all(session, writes)
+            files = await upload_unencrypted(session, cleaned, partial(report_progress, done, material.size))
+            done += material.size
+            label = _("Material “{title}”").format(title=material.title)
+            plan_id = material.plan_id
+            content = Material(material.title, files)
+            if place is not None:
+                writes.append(
+                    BatchWrite(
+                        PlanMove(course, (plan_id,), place.section, place.before), label, material.title
+                    )
+                )
+            writes.append(BatchWrite(partial(build_command, content, plan_id), label, material.title))
+        batch = await send_all(session, writes)
     return tuple(command_id.reference for command_id in command_ids), batch
 
 

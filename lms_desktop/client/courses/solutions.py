@@ -1,6 +1,6 @@
 """Assignment solutions, which remain encrypted drafts until staff release them."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from msgspec.structs import replace
 
@@ -59,7 +59,11 @@ async def release(session: Session, draft: Draft[Material], *, to_tutor: bool) -
 
 
 async def withhold(
-    session: Session, row: MaterialRow, content: Material, files: Sequence[CheckedFile]
+    session: Session,
+    row: MaterialRow,
+    content: Material,
+    files: Sequence[CheckedFile],
+    unchanged: Collection[bytes] = (),
 ) -> WriteResult:
     """Archive a published material and save its new `content` and `files` as a draft.
 
@@ -72,7 +76,9 @@ async def withhold(
     entries = await session.query(list_plan_entries, row.course)
     place = Placement(before=next((entry.plan_id for entry in entries if entry.record == row.material), None))
     if files:
-        sent = await drafts.save_draft(session, course=row.course, content=content, files=files, place=place)
+        sent = await drafts.save_draft(
+            session, course=row.course, content=content, files=files, place=place, unchanged=unchanged
+        )
     else:
         sent = await drafts.copy_as_draft(session, course=row.course, content=content, place=place)
     await session.send(MaterialArchive(row.material, True), label=_("Archive or unarchive material"))

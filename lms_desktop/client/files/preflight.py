@@ -1,6 +1,6 @@
 """Validate files before upload.
 
-Any file type is accepted unchanged if it is readable and within the size limit. PDFs must also open, which is
+Any file type is accepted if it is readable and within the size limit. PDFs must also open, which is
 tested in a subprocess. Other files get a warning if they look damaged (see `integrity`).
 """
 
@@ -10,6 +10,7 @@ import json
 import os
 import stat
 from collections.abc import Sequence
+from functools import lru_cache
 from pathlib import Path, PurePath
 from typing import Any, NamedTuple
 from unicodedata import normalize
@@ -21,9 +22,9 @@ from lms_desktop.client.files.file_names import fold_name, portable_paths, summa
 from lms_desktop.client.files.folder_scan import ExclusionPolicy, scan
 from lms_desktop.client.files.generated_files import GeneratedKind
 from lms_desktop.client.files.integrity import content_problem, name_problem
-from lms_desktop.documents.office.conversion import inspect_document
+from lms_desktop.documents.office.conversion import UNPREVIEWED_FORMATS, ConversionResult, inspect_document
 from lms_desktop.documents.pdf_check import check_header_and_trailer
-from lms_desktop.file_types import FileType, file_type
+from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext
 from lms_desktop.school import limits
 from lms_desktop.system.limited_process import (
@@ -60,13 +61,8 @@ READ_ERROR_MESSAGES = {
     ),
 }
 
-_HIDDEN_CONTENT = {
-    "notes": N_("speaker notes"),
-    "slides": N_("hidden slides"),
-    "text": N_("hidden text"),
-    "cells": N_("hidden cells"),
-    "comments": N_("comments"),
-}
+_CACHED_INSPECTIONS = 10_000
+_INSPECTED_TYPES = (FileType.OFFICE, FileType.HTML, FileType.NOTEBOOK, FileType.MARKDOWN)
 _DOCUMENT_WARNINGS = {
     "password": N_("The file is password-protected, so it has no preview and the tutor cannot read it."),
     "damaged": N_("The file is damaged, so it has no preview and the tutor cannot read it."),
@@ -195,26 +191,32 @@ async def inspect_all(paths: Sequence[Path]) -> list[CheckedFile | InvalidFileEr
 
 
 async def with_document_warning(entry: CheckedFile) -> CheckedFile:
-    """Warn staff if a document has hidden content or cannot be opened."""
-    name = entry.file.name
-    if (
-        entry.warning
-        or entry.is_folder
-        or file_type(name) not in (FileType.OFFICE, FileType.HTML, FileType.NOTEBOOK, FileType.MARKDOWN)
-    ):
+    """Warn staff if a document cannot be opened."""
+    if entry.warning or file_type(entry.file.name) not in _INSPECTED_TYPES:
         return entry
     try:
-        result = await asyncio.to_thread(lambda: inspect_document(name, entry.path.read_bytes()))
-    except OSError:
+        problem = (await inspect_content(entry)).problem
+    except InvalidFileError:
         return entry  # the upload will report the error
-    if result.problem in _DOCUMENT_WARNINGS:
-        return replace(entry, warning=_(_DOCUMENT_WARNINGS[result.problem]))
-    kinds = ", ".join(_(text) for kind, text in _HIDDEN_CONTENT.items() if kind in result.hidden)
-    warning = _(
-        "Contains {kinds}. The preview and the tutor leave this out, but students who save the file "
-        "can read it."
-    )
-    return replace(entry, warning=warning.format(kinds=kinds)) if kinds else entry
+    return replace(entry, warning=_(_DOCUMENT_WARNINGS[problem])) if problem in _DOCUMENT_WARNINGS else entry
+
+
+async def inspect_content(entry: CheckedFile) -> ConversionResult:
+    """Report a document's hidden content or problem. Raises `InvalidFileError` if it has changed."""
+    name = entry.file.name
+    can_hide = file_type(name) in _INSPECTED_TYPES or file_extension(name) in UNPREVIEWED_FORMATS
+    if entry.is_folder or not can_hide or not entry.file.size:
+        return ConversionResult()
+    return await asyncio.to_thread(_inspect_content, entry.path, PurePath(name).name, entry.file.sha256)
+
+
+@lru_cache(maxsize=_CACHED_INSPECTIONS)
+def _inspect_content(path: Path, name: str, sha256: bytes) -> ConversionResult:
+    """Each inspection starts a process, and is needed both when a file is chosen and when it is saved."""
+    data = read_limited(path, limits.MAX_UPLOAD_BYTES)
+    if hashlib.sha256(data).digest() != sha256:
+        raise file_problem_error("changed", name)
+    return inspect_document(name, data)
 
 
 def describe_warnings(files: Sequence[CheckedFile]) -> str:

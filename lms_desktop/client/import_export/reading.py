@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError
 from lms_desktop.client.files.blobs import Progress
 from lms_desktop.client.files.file_names import portable_paths
+from lms_desktop.client.files.hidden_content import HiddenContent, find_hidden_content
 from lms_desktop.client.files.preflight import (
     CandidateFile,
     CheckedFile,
@@ -31,6 +32,7 @@ from lms_desktop.import_export.courses.model import (
     ReadResponse,
     about,
 )
+from lms_desktop.school.import_history import StaffOnly
 from lms_desktop.system.limited_process import LimitedProcess, ResourceLimitError, ResourceLimits
 from lms_desktop.text.markdown import ITEM_URL
 
@@ -49,6 +51,7 @@ The result may be empty only for a choice of files.
 class CheckedCourse:
     """A course that is ready to import. `files` has each item's usable attachments, by plan ID.
 
+    `unchanged` has the hashes of those that are stored with any hidden content.
     The other fields are those of `ReadCourse`.
     """
 
@@ -56,6 +59,7 @@ class CheckedCourse:
     files: Mapping[int, tuple[CheckedFile, ...]]
     licence: str = ""
     outline: tuple[int, ...] = ()
+    unchanged: frozenset[bytes] = frozenset()
 
 
 async def choose_matching(choices: ImportChoices, searches: Sequence[str] = ()) -> Sequence[int]:
@@ -98,6 +102,7 @@ async def read_course(
     model = course.model
     items = {item.plan_id: item for item in model.items}
     files = {}
+    unchanged: set[bytes] = set()
     pending = [item for item in model.items if item.files]
     for start in range(0, len(pending), _CHECK_STEP):
         step = pending[start : start + _CHECK_STEP]
@@ -112,20 +117,26 @@ async def read_course(
         )
         for done, item in enumerate(step, start):
             checked = [next(results) for _file in item.files]
+            on_progress(done, len(pending))  # a document can take seconds
             if model.is_folder:  # Unlike an export's files, students have never had these.
-                on_progress(done, len(pending))  # a document can take seconds
                 checked = [
                     await with_document_warning(file) if isinstance(file, CheckedFile) else file
                     for file in checked
                 ]
             items[item.plan_id], files[item.plan_id] = _apply_checks(item, checked)
+            usable = files[item.plan_id]
+            hidden = [] if course.is_own_export else await find_hidden_content(usable)
+            items[item.plan_id] = _with_hidden_content(items[item.plan_id], hidden, is_new=model.is_folder)
+            cleaned = [content.entry for content in hidden if content.is_removable]
+            unchanged.update(entry.file.sha256 for entry in usable if entry not in cleaned)
     for item in items.values():
         targets = (items.get(int(key)) for key in ITEM_URL.findall(item.text))
         note = _("It links to “{title}”, which is skipped.")
         items[item.plan_id] = item.with_notes(
             *(note.format(title=target.title) for target in targets if target and target.is_skipped)
         )
-    return CheckedCourse(replace(model, items=tuple(items.values())), files, course.licence, course.outline)
+    model = replace(model, items=tuple(items.values()))
+    return CheckedCourse(model, files, course.licence, course.outline, frozenset(unchanged))
 
 
 async def _read_model(
@@ -165,6 +176,27 @@ async def _read_model(
     finally:
         process.close()
         await asyncio.to_thread(process.wait)  # before the caller removes `scratch`
+
+
+def _with_hidden_content(item: CourseItem, hidden: Sequence[HiddenContent], *, is_new: bool) -> CourseItem:
+    """Say what is left out of an item's files, and make it Staff only if something cannot be.
+
+    Args:
+        is_new: Students have never had the files, so one that could not be checked counts too.
+    """
+    for content in hidden:
+        name = content.entry.file.name
+        if content.is_removable:
+            outcome = _(
+                "Students get a copy without this. Your original is kept beside it, as a Staff only item."
+            )
+            item = item.with_notes(about(name, f"{content.description} {outcome}"))
+        elif content.kinds or is_new:
+            reason = _("Staff only: students who save its files could read their hidden content.")
+            item = item.with_notes(about(name, content.description)).for_staff(
+                reason, StaffOnly.HIDDEN_CONTENT
+            )
+    return item
 
 
 def _apply_checks(

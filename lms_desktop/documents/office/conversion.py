@@ -16,10 +16,26 @@ from lms_desktop.system.limited_process import ResourceLimitError, ResourceLimit
 CONVERSION_LIMITS: Final = ResourceLimits(seconds=60.0, memory=1_500_000_000)
 LEGACY_FORMATS: Final = {"doc": "odt", "ppt": "odp"}
 """The extensions that only LibreOffice reads, and what it converts them to."""
+CLEANED_FORMATS: Final = ("docx", "pptx")
+"""The extensions of which `clean_document` makes a copy for students."""
+UNPREVIEWED_FORMATS: Final = (
+    "docm",
+    "dotx",
+    "dotm",
+    "pptm",
+    "ppsx",
+    "ppsm",
+    "potx",
+    "xlsm",
+    "xltx",
+    "xls",
+    "pps",
+)
+"""The extensions of office documents that get no preview, but can have hidden content."""
 OLE_SIGNATURE: Final = b"\xd0\xcf\x11\xe0"
 _RAM_DISK: Final = "/dev/shm"
 
-Engine = Literal["libreoffice", "office2pdf", "text", "inspect", "cells"]
+Engine = Literal["libreoffice", "office2pdf", "text", "inspect", "clean", "cells"]
 
 
 class OfficeError(Exception):
@@ -29,7 +45,7 @@ class OfficeError(Exception):
 class ConversionRequest(msgspec.Struct):
     """A request to convert a document with one engine.
 
-    "inspect" only reports hidden content, and "cells" only reads worksheets.
+    "inspect" only reports hidden content, "clean" only removes it, and "cells" only reads worksheets.
 
     Attributes:
         folder: LibreOffice's working directory, or "" if it must not be used.
@@ -77,12 +93,16 @@ class ConversionResult(msgspec.Struct):
         hidden: The kinds of content that were left out: notes, slides, text, cells or comments.
         problem: "" on success. Otherwise password, damaged, large, or limits if the engine failed. For
             `LEGACY_FORMATS`, also legacy if LibreOffice was not used, or unconverted if it failed.
+        format: After "inspect", the extension that matches an office document's content.
+        cleaned: After "clean", the document without its hidden content.
     """
 
     pdf: bytes = b""
     hidden: list[str] = []
     problem: str = ""
     worksheets: list[Worksheet] = []
+    format: str = ""
+    cleaned: bytes = b""
 
 
 def needs_conversion(name: str, data: bytes) -> bool:
@@ -110,6 +130,11 @@ def inspect_document(name: str, data: bytes) -> ConversionResult:
     """
     run = _run_with_libreoffice if is_legacy(name, data) and find_libreoffice() else _run
     return run(ConversionRequest(name, data, "inspect"), CONVERSION_LIMITS, None)
+
+
+def clean_document(name: str, data: bytes, stop: threading.Event | None = None) -> bytes:
+    """Return a document of `CLEANED_FORMATS` without its hidden content, or b"" on failure. Blocking."""
+    return _run(ConversionRequest(name, data, "clean"), CONVERSION_LIMITS, stop).cleaned
 
 
 def read_cells(data: bytes) -> ConversionResult:

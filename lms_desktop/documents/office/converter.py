@@ -16,9 +16,11 @@ from typing import Final
 import msgspec
 
 from lms_desktop.documents.office.conversion import (
+    CLEANED_FORMATS,
     CONVERSION_LIMITS,
     LEGACY_FORMATS,
     OLE_SIGNATURE,
+    UNPREVIEWED_FORMATS,
     ConversionRequest,
     ConversionResult,
     OfficeError,
@@ -26,8 +28,9 @@ from lms_desktop.documents.office.conversion import (
     is_legacy,
 )
 from lms_desktop.documents.office.numbering import write_labels_as_text
-from lms_desktop.documents.office.package import OfficePackage
+from lms_desktop.documents.office.package import OfficePackage, is_encrypted_ooxml
 from lms_desktop.documents.office.reader import paginate, read_sections, read_worksheets
+from lms_desktop.documents.office.student_copy import StudentCopy
 from lms_desktop.documents.text.layout import CELL_MARK, TEXT_ATTACHMENT, without_code_marks
 from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.resources import resource
@@ -68,13 +71,11 @@ def _convert(request: ConversionRequest) -> ConversionResult:
     try:
         if request.engine == "cells":
             return ConversionResult(worksheets=read_worksheets(request.data))
-        if file_type(request.name) is not FileType.OFFICE:
-            from lms_desktop.documents.text.markup import find_hidden_content
-
-            return ConversionResult(hidden=find_hidden_content(request.name, decode_text(request.data) or ""))
-        package = OfficePackage(_upgrade(request) if is_legacy(request.name, request.data) else request.data)
         if request.engine == "inspect":
-            return ConversionResult(hidden=sorted(package.hidden))
+            return _inspect(request)
+        if request.engine == "clean":
+            return ConversionResult(cleaned=StudentCopy(request.data).to_bytes())
+        package = OfficePackage(_upgrade(request) if is_legacy(request.name, request.data) else request.data)
         sections = read_sections(package)
     except OfficeError as error:
         return ConversionResult(problem=str(error))
@@ -92,6 +93,23 @@ def _convert(request: ConversionRequest) -> ConversionResult:
     if any(sections):  # otherwise the tutor reads the PDF's own text
         pdf = _embed_text(pdf, sections, are_slides=package.format in ("pptx", "odp"))
     return ConversionResult(pdf, sorted(package.hidden))
+
+
+def _inspect(request: ConversionRequest) -> ConversionResult:
+    data = request.data
+    if file_extension(request.name) in UNPREVIEWED_FORMATS:
+        if data.startswith(OLE_SIGNATURE) and not is_encrypted_ooxml(data):
+            raise OfficeError("legacy")
+    elif file_type(request.name) is not FileType.OFFICE:
+        from lms_desktop.documents.text.markup import find_hidden_content
+
+        return ConversionResult(hidden=find_hidden_content(request.name, decode_text(request.data) or ""))
+    elif is_legacy(request.name, data):
+        data = _upgrade(request)
+    package: OfficePackage = StudentCopy(data)
+    if package.format not in CLEANED_FORMATS:
+        package = OfficePackage(data)
+    return ConversionResult(hidden=sorted(package.hidden), format=package.format)
 
 
 def _upgrade(request: ConversionRequest) -> bytes:

@@ -16,10 +16,12 @@ from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.drafts import validate_files
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.files.hidden_content import find_hidden_content
 from lms_desktop.client.files.preflight import SKIPPED_FOLDERS_NOTICE, describe_warnings
 from lms_desktop.client.formatting import format_size
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.materials import FileSet
+from lms_desktop.views.courses.hidden_content import HiddenContentField
 from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import (
@@ -124,6 +126,7 @@ class FilesField(QWidget):
     Attributes:
         existing: The stored attachments, or None once they are replaced or removed.
         paths: Newly selected files and folders, which accumulate. Empty while `existing` is set.
+        hidden: The user's choices about their hidden content.
     """
 
     input_changed = Signal()
@@ -136,6 +139,7 @@ class FilesField(QWidget):
         self.setAcceptDrops(True)
         self._dialog = dialog
         self._warnings = Banner()
+        self.hidden = HiddenContentField(object_name)
         self._stored = existing
         self.existing = existing
         self.paths: tuple[Path, ...] = ()
@@ -156,6 +160,7 @@ class FilesField(QWidget):
                 self._replaced,
                 self._skipped,
                 self._warnings,
+                self.hidden,
                 gap=4,
             )
         )
@@ -185,7 +190,9 @@ class FilesField(QWidget):
 
     async def _show_warnings(self) -> None:
         with suppress(ClientError):  # unusable files are reported when the form is submitted
-            self._warnings.set_message(describe_warnings(await validate_files(self.paths)), "warning")
+            files = await validate_files(self.paths)
+            self._warnings.set_message(describe_warnings(files), "warning")
+            self.hidden.set_contents(await find_hidden_content(files))
 
     def input_text(self) -> str:
         """Return the selected paths as JSON, or "" if the existing attachments are unchanged."""

@@ -6,6 +6,7 @@ import asyncio
 import dataclasses
 import os
 from collections.abc import Awaitable, Callable, Collection, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
@@ -22,8 +23,10 @@ from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.solutions import get_assignment_titles
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.files.hidden_content import find_hidden_content
 from lms_desktop.client.files.preflight import (
     SKIPPED_FOLDERS_NOTICE,
+    CheckedFile,
     describe_renames,
     describe_warnings,
     recheck,
@@ -39,6 +42,7 @@ from lms_desktop.views.courses.form_dialog import (
     format_unpublished_message,
     notify_published,
 )
+from lms_desktop.views.courses.hidden_content import HiddenContentField
 from lms_desktop.views.courses.publishing import PublishDialog, Publisher, format_release_warning
 from lms_desktop.views.editor.editor import ContentEditor
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -109,18 +113,20 @@ class MaterialFilesDialog(PublishDialog):
         self._note = label("", "small", wrap=True)
         self._note.hide()
         self._warnings = Banner()
+        self._hidden = HiddenContentField("material_dialog")
         self._progress_bar = QProgressBar()
         self._progress_bar.setTextVisible(False)
         self._progress_bar.setAccessibleName(_("Upload"))
         self._progress_bar.hide()
         hint = label(_("Each file or folder is added as a separate item."), "small")
         self.solutions = SolutionsField(self.publisher, None)
-        self._inputs = (drop, folder, self._list, self.solutions)
+        self._inputs = (drop, folder, self._list, self._hidden, self.solutions)
         self.add(
             drop,
             hbox(folder, hint, None),
             self._list,
             self._note,
+            self._hidden,
             self.solutions,
         )
         self.add_status(self._warnings, self._progress_bar)
@@ -249,6 +255,7 @@ class MaterialFilesDialog(PublishDialog):
     def _update_notes(self) -> None:
         files = [file for material in self._materials for file in material.files]
         self._warnings.set_message(describe_warnings(files), "warning")
+        self.tasks.start(self._show_hidden_content(files), key="hidden_content")
         notes = [describe_renames(files)]
         if any(sum(not is_subtitle(file.file.name) for file in item.files) > 1 for item in self._materials):
             notes.append(_(SKIPPED_FOLDERS_NOTICE))
@@ -258,6 +265,11 @@ class MaterialFilesDialog(PublishDialog):
             notes.append(copies.format(size=format_size(total_bytes)))
         self._note.setText("\n".join(filter(None, notes)))
         self._note.setVisible(bool(self._note.text()))
+
+    async def _show_hidden_content(self, files: Sequence[CheckedFile]) -> None:
+        with suppress(InvalidFileError):  # A file that has changed is reported when the form is submitted.
+            self._hidden.set_contents(await find_hidden_content(files))
+        self.fit_if_visible()
 
     def _remove(self, plan_ids: Collection[int]) -> None:
         if plan_ids:
@@ -300,7 +312,9 @@ class MaterialFilesDialog(PublishDialog):
             for material in self._current_materials():
                 self.publisher.place = dataclasses.replace(place, plan_id=material.plan_id)
                 content = Material(material.title, solutions=self.solutions.value)
-                await self.publisher.publish_or_save(content, material.files, self._on_progress)
+                await self.publisher.publish_or_save(
+                    content, material.files, self._on_progress, unchanged=self._hidden.unchanged
+                )
                 self._remove({material.plan_id})
         finally:
             self.publisher.place = place
@@ -314,6 +328,7 @@ class MaterialFilesDialog(PublishDialog):
             materials=materials,
             place=self.publisher.place,
             on_progress=self._on_progress,
+            unchanged=self._hidden.unchanged,
         )
         if batch.rejected:
             rejected = {sent.record_id for sent in batch.sent if sent.item.state is ItemState.REJECTED}
@@ -376,7 +391,7 @@ class EditFilesDialog(PublishDialog):
         content = replace(
             old.content, title=title, text=self.text.value(), files=self.files.existing, solutions=solutions
         )
-        await save_material(self.publisher, old, content, self.files.paths)
+        await save_material(self.publisher, old, content, self.files.paths, self.files.hidden.unchanged)
 
 
 class LinkDialog(PublishDialog):
@@ -433,11 +448,13 @@ async def save_material(
     old: MaterialRow | Draft[Material] | None,
     content: Material,
     paths: Sequence[Path] = (),
+    unchanged: Collection[bytes] = (),
 ) -> None:
     """Edit `old` if it is published. Otherwise publish, schedule or draft it as the form specifies.
 
     Args:
         paths: If not empty, these files replace the attachments.
+        unchanged: See `HiddenContentField.unchanged`.
     """
     if isinstance(old, MaterialRow):
         sent = await courses_api.edit_material(
@@ -447,6 +464,7 @@ async def save_material(
             content=content,
             paths=paths,
             previous=old.content,
+            unchanged=unchanged,
         )
         if sent.is_pending:
             publisher.context.messages.pending()
@@ -456,7 +474,7 @@ async def save_material(
                 hint=_("The published version is archived. Students may already have read it."),
             )
     else:
-        await publisher.publish_or_save(content, await drafts_api.validate_files(paths))
+        await publisher.publish_or_save(content, await drafts_api.validate_files(paths), unchanged=unchanged)
 
 
 def _format_errors(errors: Sequence[InvalidFileError]) -> str:

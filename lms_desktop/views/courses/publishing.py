@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import Any, Protocol, cast
 
@@ -164,12 +164,18 @@ class Publisher:
             self.form.start_saving()
 
     async def publish_or_save(
-        self, content: api.Content, files: Sequence[CheckedFile] = (), on_progress: Progress | None = None
+        self,
+        content: api.Content,
+        files: Sequence[CheckedFile] = (),
+        on_progress: Progress | None = None,
+        *,
+        unchanged: Collection[bytes] = (),
     ) -> None:
         """Publish, schedule or draft `content`, depending on the button pressed, and report the result.
 
         Args:
             files: If not empty, these replace the content's attachments.
+            unchanged: See `HiddenContentField.unchanged`.
         """
         session = self.context.session
         course = self.course
@@ -184,6 +190,7 @@ class Publisher:
             draft=self.draft,
             on_progress=on_progress,
             place=self.place,
+            unchanged=unchanged,
         )
         if targets:
             post = partial(post_to_courses, self.context, PostedItem(course, sent.record_id, title), targets)

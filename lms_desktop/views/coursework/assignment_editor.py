@@ -13,6 +13,7 @@ from lms_desktop.client.courses.drafts import validate_files
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.hidden_content import find_files_to_clean
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment, GradingType
@@ -142,6 +143,8 @@ class AssignmentEditor(CourseworkEditor):
         course = self.work.course
         publish_at = self.audience.schedule.value()
         files = await validate_files(self.details.files.paths)
+        unchanged = self.details.files.hidden.unchanged
+        await find_files_to_clean(files, unchanged)  # before anything is saved
         if not as_draft:
             await confirm_publication(
                 self, self.context, course, content, rule, publish_at, self.audience.selection or ()
@@ -161,6 +164,7 @@ class AssignmentEditor(CourseworkEditor):
             draft=self.work.draft,
             on_progress=self.show_progress,
             place=self.place,
+            unchanged=unchanged,
         )
         await self.save_rule(replace(rule, item=sent.record_id if self.work.is_new else self.work.stable_id))
         if is_hidden:

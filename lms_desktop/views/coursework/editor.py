@@ -28,6 +28,7 @@ from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
 from lms_desktop.client.coursework.posting import PostTarget
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, NodeRequestError
+from lms_desktop.client.files.hidden_content import find_files_to_clean
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.grading.grading_type import check_grading_change
@@ -401,7 +402,8 @@ class CourseworkEditor(QWidget):
     async def _save_published(self, old: AssignmentRow, content: Assignment, rule: GradeItemRule) -> None:
         session = self.session
         paths = self.details.files.paths
-        await validate_files(paths)
+        unchanged = self.details.files.hidden.unchanged
+        await find_files_to_clean(await validate_files(paths), unchanged)  # before anything is saved
         await check_grading_change(session, old, content)
         audience, selection = await self.load_selection()
         exemptions = audience.changes(selection) if self.is_reassigned else {}
@@ -422,6 +424,7 @@ class CourseworkEditor(QWidget):
                 replaces=old.revision,
                 content=content,
                 paths=paths,
+                unchanged=unchanged,
                 rescale=rescale,
                 previous=self._saved_content,
             )

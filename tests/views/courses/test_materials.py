@@ -12,11 +12,13 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts, sources
 from lms_desktop.client.tutor import tutor
+from lms_desktop.documents.office.student_copy import StudentCopy
 from lms_desktop.school.courses.materials import Material
+from lms_desktop.views.plan.rows import row_name
 from lms_desktop.views.screen.page import Route
 from tests.documents import office_files
 from tests.views.actor import Actor
-from tests.views.course_page import add_item, course_details, outline
+from tests.views.course_page import add_item, course_details, outline, trigger_menu_item
 from tests.views.courses.materials import drop, mime_data_for, omar
 
 __all__ = ["omar"]
@@ -99,7 +101,7 @@ def test_slides_are_previewed_indexed_and_cited(omar: Actor, tmp_path: Path) -> 
     omar.wait_until(lambda: "stacks.pptx: Contains speaker notes, hidden slides" in omar.visible_text(dialog))
     assert "locked.docx: The file is password-protected" in omar.visible_text(dialog)
     omar.press(dialog.submit_button.objectName())
-    omar.wait_until(lambda: len(omar.page.plan.items) == 3)
+    omar.wait_until(lambda: len(omar.page.plan.items) == 4)
     ids = {item.title: item.record for item in omar.page.plan.items}
 
     def status(title: str) -> str:
@@ -113,12 +115,12 @@ def test_slides_are_previewed_indexed_and_cited(omar: Actor, tmp_path: Path) -> 
     assert "file type" in status("cat")
 
     documents = {row.document: row for row in omar.run(sources.list_documents(session, course=course))}
-    source = sources.build_source(documents, ids["stacks"], 3, office_files.STACK)
-    assert source.location == "stacks, slide 3"
+    source = sources.build_source(documents, ids["stacks"], 2, office_files.STACK)
+    assert source.location == "stacks, slide 2"
     assert omar.run(sources.open_document(session, source=source))[1].startswith(b"%PDF-")
     omar.window.shell.navigate(Route("material", ids["stacks"], "stacks", course))
-    omar.wait_until(lambda: omar.page.reader.pages == 3)
-    assert omar.run(omar.page.file.data()) == contents["stacks.pptx"]
+    omar.wait_until(lambda: omar.page.reader.pages == 2)
+    assert omar.run(omar.page.file.data()) == StudentCopy(contents["stacks.pptx"]).to_bytes()
 
 
 def test_preview_survives_drafting_and_copying(omar: Actor, tmp_path: Path) -> None:
@@ -127,7 +129,9 @@ def test_preview_survives_drafting_and_copying(omar: Actor, tmp_path: Path) -> N
 
     async def scenario() -> None:
         files = await drafts.validate_files([tmp_path / "bytes.docx"])
-        await drafts.save_draft(session, course=course, content=Material("Bytes"), files=files)
+        await drafts.save_draft(
+            session, course=course, content=Material("Bytes"), files=files, unchanged={files[0].file.sha256}
+        )
         (draft,) = await drafts.list_drafts(session, course=course)
         await drafts.copy_as_draft(session, course=course, content=draft.content, source=draft)
         _original, copy = await drafts.list_drafts(session, course=course)
@@ -137,3 +141,29 @@ def test_preview_survives_drafting_and_copying(omar: Actor, tmp_path: Path) -> N
         assert (await stored.read_preview(stored.files[0])).startswith(b"%PDF-")
 
     omar.run(scenario())
+
+
+def test_accepting_a_workbook_does_not_hand_out_a_presentations_notes(omar: Actor, tmp_path: Path) -> None:
+    contents = {"deck.pptx": office_files.pptx(), "marks.xlsx": office_files.xlsx()}
+    for name, data in contents.items():
+        (tmp_path / name).write_bytes(data)
+    drop(omar.page.list, mime_data_for(*(tmp_path / name for name in contents)), QPointF(5, 5))
+    dialog = omar.dialog("material_dialog")
+    omar.wait_for_text("marks.xlsx: Contains hidden cells.")
+    omar.press(dialog.submit_button.objectName())
+    omar.wait_until(lambda: "Remove the hidden content" in dialog.error_banner.text())
+    assert not omar.page.plan.items
+    omar.press("material_dialog.accept_hidden")
+    omar.press(dialog.submit_button.objectName())
+    omar.wait_until_closed("material_dialog")
+    omar.wait_until(
+        lambda: [item.title for item in omar.page.plan.items] == ["deck", "deck (original)", "marks"]
+    )
+
+    name = row_name(omar.page.plan.items[1])
+    trigger_menu_item(omar, f"{name}.more", "Save a copy")
+    omar.choose_file(tmp_path / "saved.pptx")
+    omar.wait_for_text("Saved a copy")
+    assert (tmp_path / "saved.pptx").read_bytes() == contents["deck.pptx"]
+    omar.press(f"{name}.publish")
+    omar.wait_for_text("Students who save its files can read their notes")

@@ -1,0 +1,145 @@
+"""Students get files without notes, comments and hidden parts, unless their teacher includes them."""
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.client.courses import course as courses
+from lms_desktop.client.courses import drafts, materials
+from lms_desktop.client.courses.copy import copy_course, preview_copy
+from lms_desktop.client.courses.placement import Placement
+from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.errors import InvalidFileError
+from lms_desktop.client.import_export.exporter import export_course
+from lms_desktop.client.import_export.importer import CourseImport, ImportOptions
+from lms_desktop.client.plan.bulk_publishing import publish_items
+from lms_desktop.school.courses.materials import Material
+from tests.documents import office_files
+from tests.documents.office_files import SECRET, unzipped
+from tests.e2e.lab import COURSE
+from tests.support.async_tests import async_test
+from tests.support.courses.course_imports import import_new, read, titles
+from tests.support.files.course_exports import MoodleBackup, pack
+
+
+def has_secret(data):
+    return any(SECRET.encode() in content for content in unzipped(data).values())
+
+
+async def first_file(stored):
+    return await stored.read(stored.files[0])
+
+
+async def find(session, course_id, title):
+    (item,) = [item for item in (await load_plan(session, course_id)).items if item.title == title]
+    return item
+
+
+async def students_file(room, title):
+    student = room.students[0]
+    item = await find(student, room.course, title)
+    return await first_file(await courses.open_material(student, material=item.record))
+
+
+async def original(teacher, course_id, title):
+    item = await find(teacher, course_id, f"{title} (original)")
+    return await first_file(drafts.get_draft_files(teacher, item.draft))
+
+
+async def publish_all(teacher, course_id):
+    plan = await load_plan(teacher, course_id)
+    return await publish_items(teacher, plan, [item for item in plan.items if item.draft])
+
+
+@async_test
+async def test_the_original_stays_encrypted_and_follows_the_course(classroom, tmp_path):
+    teacher = classroom.instructor
+    folder = pack(tmp_path / "files", {"a.txt": "A", "deck.pptx": office_files.pptx(), "z.txt": "Z"})
+    new, _errors = await materials.prepare_materials(sorted(folder.iterdir()))
+    await materials.publish(teacher, course=classroom.course, materials=new, place=Placement())
+    assert (await titles(teacher, classroom.course))[1:] == ["a", "deck", "deck (original)", "z"]
+    assert [item.title for item in (await publish_all(teacher, classroom.course)).skipped] == [
+        "deck (original)"
+    ]
+    assert not has_secret(await students_file(classroom, "deck"))
+    assert not list(teacher.private_dir.iterdir())
+    stored = (path.read_bytes() for path in classroom.school.nodes[0].data.rglob("*") if path.is_file())
+    assert not any(SECRET.encode() in data for data in stored)
+
+    plan = await preview_copy(teacher, course=classroom.course, days=364)
+    copied, _failures = await copy_course(teacher, plan=plan.as_drafts(), content=COURSE)
+    await export_course(teacher, course=classroom.course, path=tmp_path / "out.imscc")
+    for course_id in (classroom.course, copied, await import_new(teacher, tmp_path / "out.imscc")):
+        await publish_all(teacher, course_id)
+        assert await original(teacher, course_id, "deck") == office_files.pptx()
+
+
+@async_test
+async def test_drafts_edits_and_assignments_are_cleaned_too(classroom, tmp_path):
+    teacher, student = classroom.instructor, classroom.students[0]
+    path = tmp_path / "sheet.docx"
+    path.write_bytes(office_files.docx())
+    files = await drafts.validate_files([path])
+    await drafts.save_draft(teacher, course=classroom.course, content=Material("Sheet"), files=files)
+    await publish_all(teacher, classroom.course)
+    assert not has_secret(await students_file(classroom, "Sheet"))
+
+    corrected = office_files.zipped(unzipped(office_files.docx()) | {"new.xml": b"<new/>"})
+    path.write_bytes(corrected)
+    row = await courses.get_material(teacher, (await find(teacher, classroom.course, "Sheet")).record)
+    await courses.edit_material(
+        teacher, material=row.material, replaces=row.revision, content=row.content, paths=[path]
+    )
+    assert not has_secret(await students_file(classroom, "Sheet"))
+    assert await original(teacher, classroom.course, "Sheet") == corrected
+
+    work = await courses.get_assignment(teacher, classroom.assignment)
+    content = replace(work.content, title="Essay")
+    await courses.edit_assignment(
+        teacher, assignment=work.assignment, replaces=work.revision, content=content, paths=[path]
+    )
+    assert not has_secret(
+        await first_file(await courses.open_assignment(student, assignment=work.assignment))
+    )
+    assert await titles(teacher, classroom.course) == [
+        "Essay",
+        "Essay (original)",
+        "Sheet",
+        "Sheet (original)",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("name", "data", "reason"),
+    [("marks.xlsx", office_files.xlsx(), "hidden cells"), ("old.pps", office_files.LEGACY, "not be checked")],
+    ids=["workbook", "legacy"],
+)
+@async_test
+async def test_another_kind_of_file_needs_a_choice(classroom, tmp_path, name, data, reason):
+    (tmp_path / name).write_bytes(data)
+    files = await drafts.validate_files([tmp_path / name])
+    item = {"course": classroom.course, "content": Material("File"), "files": files}
+    for save in (drafts.publish, drafts.save_draft):
+        with pytest.raises(InvalidFileError, match=reason):
+            await save(classroom.instructor, **item)
+    await drafts.publish(classroom.instructor, **item, unchanged={files[0].file.sha256})
+    assert await students_file(classroom, "File") == data
+
+
+@async_test
+async def test_an_import_cleans_what_it_can_and_keeps_the_rest_for_staff(classroom, tmp_path):
+    backup = MoodleBackup()
+    backup.section("Week 1")
+    for title, name, data in (
+        ("Deck", "a.pptx", office_files.pptx()),
+        ("Data", "b.xlsx", office_files.xlsx()),
+    ):
+        backup.attach(backup.add("resource", title), "mod_resource/content", name, data)
+    source = await read(pack(tmp_path / "course.mbz", backup.finish()))
+    teacher = classroom.instructor
+    assert not (
+        await CourseImport(teacher, classroom.course, source).run(ImportOptions(as_drafts=False))
+    ).rows
+    await publish_all(teacher, classroom.course)
+    assert (await titles(classroom.students[0], classroom.course))[1:] == ["Week 1", "Deck"]
+    assert (await titles(teacher, classroom.course))[2:] == ["Deck", "Deck (original)", "Data"]
+    assert not has_secret(await students_file(classroom, "Deck"))
