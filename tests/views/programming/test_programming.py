@@ -395,7 +395,7 @@ def test_editor_keeps_imports_intact_and_notices_a_colleagues_save(grader, scena
     grader.press("suite.ok")
     grader.wait_until_closed("suite")
     assert grader.run(load_suite(grader.page.session, **where)).cases == (
-        CodeTest(CaseKind.UNIT, "test_1.py", source, hidden=True),
+        CodeTest(CaseKind.UNIT, "test_1.py", source),
         CodeTest(CaseKind.SUPPORT, "data.py", source, points=0),
     )
 
