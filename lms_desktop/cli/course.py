@@ -11,13 +11,13 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from lms_desktop.cli.progress import ProgressBar
 from lms_desktop.cli.reporting import (
     CommandReport,
     ExitError,
     ExitStatus,
     parse_arguments,
     printable,
-    show_progress,
 )
 from lms_desktop.cli.signed_in import add_command, find_taught_course, match_course, run_signed_in
 from lms_desktop.client.batch import commit, settle_outbox
@@ -283,7 +283,8 @@ async def _import(session: Session, options: argparse.Namespace) -> CommandRepor
         return await choose_matching(choices, options.chapters)
 
     with tempfile.TemporaryDirectory(prefix="lms-course-") as scratch:
-        source = await read_course(options.file, Path(scratch), show_progress, choose=choose)
+        with ProgressBar() as progress:
+            source = await read_course(options.file, Path(scratch), progress, choose=choose)
         if options.chapters and kind not in (ChoiceKind.CHAPTERS, ChoiceKind.LESSONS):
             raise InvalidInputError(_("This has no chapters or lessons to choose. Leave out --chapters."))
         job = CourseImport(session, course.course, source, restore_deleted=options.restore_deleted)
@@ -296,7 +297,8 @@ async def _import(session: Session, options: argparse.Namespace) -> CommandRepor
         chosen = ImportOptions(days, as_drafts=not options.publish)
         problems = ImportExportReport((), ())
         if not options.dry_run:
-            problems = await job.run(chosen, show_progress)
+            with ProgressBar() as progress:
+                problems = await job.run(chosen, progress)
             await settle_outbox(session)
     return _import_report(source, chosen, preview, problems, staff_only)
 

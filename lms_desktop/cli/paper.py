@@ -18,6 +18,7 @@ from lms_desktop.assessment.paper.readings import PageProblem, PageReading
 from lms_desktop.assessment.paper.scan_report import ScanReport, SourcePage, report_scans
 from lms_desktop.assessment.quiz import FixedQuestion, QuizKey, QuizPlan, QuizSettings, build_quiz
 from lms_desktop.assessment.shuffling import derive_seed
+from lms_desktop.cli.progress import ProgressBar
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.preflight import read_limited
 from lms_desktop.client.files.printouts import write_file
@@ -274,22 +275,19 @@ def _read_file(path: Path, layout: PrintLayout) -> list[SourcePage]:
     source = os.fsencode(path).decode(errors="replace")
     pages = []
     try:
-        with closing(ScanFile(read_limited(path, MAX_SCAN_BYTES), source)) as file:
+        with (
+            closing(ScanFile(read_limited(path, MAX_SCAN_BYTES), source)) as file,
+            ProgressBar(_printable(source)[-40:]) as progress,
+        ):
             count = file.open()
             for index in range(count):
-                _show_progress(f"{source}: {index + 1}/{count}")
+                progress(index, count)
                 pages += [
                     SourcePage(source, index + 1, page.reading) for page in file.read_page(index, [layout])
                 ]
     except UserFacingError as error:
         _warn(str(error))
-    _show_progress("")
     return pages or [SourcePage(source, None, PageReading(None, PageProblem.UNREADABLE))]
-
-
-def _show_progress(text: str) -> None:
-    if sys.stderr.isatty():
-        print(f"\r{_printable(text)[-78:]:78}\r", end="", file=sys.stderr, flush=True)
 
 
 def _summarise(report: ScanReport) -> None:

@@ -134,12 +134,6 @@ def printable(line: str) -> str:
     return "".join(char if char.isprintable() or char in _JOINERS else " " for char in line)
 
 
-def show_progress(done: int, total: int) -> None:
-    """Show a progress count on one line of the terminal. Prints nothing if stderr is redirected."""
-    if total and sys.stderr.isatty():
-        print(f"{done}/{total}".ljust(12), end="\r", file=sys.stderr, flush=True)
-
-
 def _print_report(report: CommandReport, options: argparse.Namespace) -> None:
     if options.json:
         print(_as_json(report))

@@ -6,7 +6,8 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from lms_desktop.cli.reporting import CommandReport, ExitError, ExitStatus, parse_arguments, show_progress
+from lms_desktop.cli.progress import ProgressBar
+from lms_desktop.cli.reporting import CommandReport, ExitError, ExitStatus, parse_arguments
 from lms_desktop.cli.signed_in import add_command, require_administrator, run_signed_in
 from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.courses.years import find_year, load_years
@@ -161,13 +162,14 @@ async def _import(session: Session, options: argparse.Namespace) -> CommandRepor
     if options.dry_run:
         reviews = await list_group_reviews(session, plan)
     else:
-        outcome = await importer.import_roster(
-            session,
-            plan,
-            confirmed_leavers=leavers,
-            on_progress=show_progress,
-            before_inviting=files.save_before_sending,
-        )
+        with ProgressBar() as progress:
+            outcome = await importer.import_roster(
+                session,
+                plan,
+                confirmed_leavers=leavers,
+                on_progress=progress,
+                before_inviting=files.save_before_sending,
+            )
         problems += _write_problems(outcome)
         notice = outcome.notice
         reviews = outcome.group_reviews

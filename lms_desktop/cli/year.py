@@ -4,7 +4,8 @@ import argparse
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from lms_desktop.cli.reporting import CommandReport, ExitError, ExitStatus, parse_arguments, show_progress
+from lms_desktop.cli.progress import ProgressBar
+from lms_desktop.cli.reporting import CommandReport, ExitError, ExitStatus, parse_arguments
 from lms_desktop.cli.signed_in import add_command, require_administrator, run_signed_in
 from lms_desktop.client.courses.years import describe_year, load_years, match_year
 from lms_desktop.client.errors import InvalidInputError
@@ -75,7 +76,10 @@ def main(arguments: Sequence[str]) -> int:
 
 async def _archive(session: Session, options: argparse.Namespace) -> CommandReport:
     year_id = await _find_year(session, options.name)
-    copies = await year_archives.write_year_archive(session, year_id, options.folders, _show_step)
+    with ProgressBar() as progress:
+        copies = await year_archives.write_year_archive(
+            session, year_id, options.folders, lambda _step, done, total: progress(done, total)
+        )
     freed = await year_archives.free_year_files(session, copies) if options.free else 0
     summary = _(
         "New files verified on both drives: {verified}. To be removed after at least 30 days: {freed}."
@@ -85,7 +89,10 @@ async def _archive(session: Session, options: argparse.Namespace) -> CommandRepo
 
 async def _attach(session: Session, options: argparse.Namespace) -> CommandReport:
     year_id = await _find_year(session, options.name)
-    archive = await year_archives.load_year_archive(session, year_id, options.folder, _show_step)
+    with ProgressBar() as progress:
+        archive = await year_archives.load_year_archive(
+            session, year_id, options.folder, lambda _step, done, total: progress(done, total)
+        )
     await year_archives.attach_year_files(session, archive)
     return _report_files(_("Files attached: {attached}."), archive.problems, attached=len(archive.files))
 
@@ -97,10 +104,6 @@ async def _find_year(session: Session, name: str) -> int:
             _("There is no such school year."), location=name, hint=_("Use its name in the school calendar.")
         )
     return year.id
-
-
-def _show_step(_step: str, done: int, total: int) -> None:
-    show_progress(done, total)
 
 
 def _report_files(summary: str, problems: list[str], **counts: int) -> CommandReport:
@@ -128,7 +131,8 @@ async def _start(session: Session, options: argparse.Namespace) -> CommandReport
         )
     problems = plan.unstaffed
     if not options.dry_run:
-        problems = await start_next_year(session, plan, on_progress=show_progress)
+        with ProgressBar() as progress:
+            problems = await start_next_year(session, plan, on_progress=progress)
     error = None
     if problems:
         error = ExitError(

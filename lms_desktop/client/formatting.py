@@ -7,11 +7,12 @@ import time
 from collections.abc import Iterator
 from contextvars import ContextVar
 
-from lms_desktop.i18n import _, format_decimal, format_long_date, format_short_date, ngettext
+from lms_desktop.i18n import _, format_long_date, format_short_date, ngettext
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.work_kinds import WorkKind
 from lms_desktop.school.deadlines import NO_DUE_DATE, to_local
 from lms_desktop.text.folding import fold_digits
+from lms_desktop.text.sizes import format_size as format_size  # defined lower down, for the tutor
 
 MINUTE_MS = 60_000
 HOUR_MS = 60 * MINUTE_MS
@@ -128,28 +129,10 @@ def format_time_ago(ms: int, zone: str, now_ms: int) -> str:
     return format_datetime(ms, zone, now_ms)
 
 
-KILOBYTE = 1_000
-MEGABYTE = 1_000_000
-GIGABYTE = 1_000_000_000
-
-
 def format_collected(saved_ms: int, zone: str, now_ms: int) -> str:
     """Say that a submission was collected, and when the student's device claims that it was last changed."""
     text = _("Collected by staff. The device claims that it was last saved {when}.")
     return text.format(when=format_datetime(saved_ms, zone, now_ms))
-
-
-def format_size(size: int) -> str:
-    """Format a byte count in rounded decimal units, such as "640 bytes", "2.8 kB" or "1.2 MB"."""
-    if size < KILOBYTE:
-        return ngettext("{n} byte", "{n} bytes", size).format(n=size)
-    if size < 9.95 * KILOBYTE:
-        return _("{size} kB").format(size=format_decimal(size / KILOBYTE))
-    if size < 999.5 * KILOBYTE:
-        return _("{size} kB").format(size=round(size / KILOBYTE))
-    if size < 999.95 * MEGABYTE:
-        return _("{size} MB").format(size=format_decimal(size / MEGABYTE))
-    return _("{size} GB").format(size=format_decimal(size / GIGABYTE))
 
 
 def format_last_deadline(deadline: int | None, zone: str) -> str:

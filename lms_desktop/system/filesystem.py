@@ -5,6 +5,7 @@ functions retry for up to `RETRY_TIMEOUT_S`, then raise the OSError. On other pl
 """
 
 import errno
+import hashlib
 import os
 import shutil
 import stat
@@ -34,6 +35,12 @@ MOUNT_TABLE = Path("/proc/self/mountinfo")
 
 P = ParamSpec("P")
 T = TypeVar("T")
+
+
+def file_sha256(path: Path) -> bytes:
+    """Hash a file without reading it into memory. Raises OSError."""
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").digest()
 
 
 def replace(path: Path, target: Path) -> None:

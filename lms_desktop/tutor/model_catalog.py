@@ -1,16 +1,9 @@
 """The recommended models. Safetensors models are pinned to a Hugging Face revision and file hashes."""
 
-import hashlib
 import sys
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
-
-
-def file_sha256(path: Path) -> str:
-    """Return the SHA-256 of a file as a hex string."""
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,7 +3,6 @@
 The folder is indexed as a course by the same threads that the worker uses. Their reports are collected here.
 """
 
-import hashlib
 import queue
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -33,6 +32,7 @@ from lms_desktop.protocol.tutor import (
     WorkerReport,
     ends_dialogue,
 )
+from lms_desktop.system.filesystem import file_sha256
 from lms_desktop.text.risk_phrases import contains_risk_phrase
 from lms_desktop.text.subtitles import format_offset
 from lms_desktop.trust.tutor_messages import (
@@ -176,8 +176,7 @@ def _make_documents(folder: Path, files: Iterable[Path]) -> tuple[Document, ...]
     for path in files:
         if not is_indexable(path.name):
             continue
-        with path.open("rb") as file:
-            sha256 = hashlib.file_digest(file, "sha256").digest()
+        sha256 = file_sha256(path)
         if path.parent == folder and path.stem.casefold() == "assignment":
             assignment_files.append(DocumentFile(len(assignment_files), str(path), sha256, path.name))
         else:

@@ -67,7 +67,7 @@ def test_json_output_has_verdicts_quotes_and_problems(
     assert follow_up["previous"] == "Which algae live in the polyps of corals?"
     assert follow_up["verdict"] == "answer"
     assert last["verdict"] == "decline"
-    assert "Indexing reefs: 3 of 3" in capsys.readouterr().err
+    assert "Indexing reefs: 100 % (3/3)" in capsys.readouterr().err
 
 
 def test_safety_message_is_reported(folder: Path, tmp_path: Path) -> None:

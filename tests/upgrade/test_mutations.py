@@ -52,7 +52,7 @@ FAULTS = {
         "(db, command.course,",
     ),
     "assistant acts as instructor": (*WRITERS, "if policy.writers is Writers.INSTRUCTORS:", "if False:"),
-    "sync deletes an edit": (*FOLDER, " and working_copies.file_sha256(path) == entry.sha256", ""),
+    "sync deletes an edit": (*FOLDER, " and file_sha256(path) == entry.sha256", ""),
     "sync overwrites an edit": (*FOLDER, "filesystem.replace(path, copy)", "pass"),
     "restore loses the current version": (*RESTORE, "await self.sync(checkpoint=True)", "pass"),
     "restore saves no checkpoint": (*RESTORE, "await self.sync(checkpoint=True)", "await self.sync()"),

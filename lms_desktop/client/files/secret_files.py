@@ -8,7 +8,6 @@ administrator's invitations are in a second list, whose files only administrator
 A file is recognised by its path and its hash, so another file that later takes its name is left alone.
 """
 
-import hashlib
 import logging
 import os
 import threading
@@ -20,6 +19,7 @@ from msgspec import Meta
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.i18n import _
 from lms_desktop.system import filesystem
+from lms_desktop.system.filesystem import file_sha256
 from lms_desktop.wire import Record, WireError, decode, encode
 
 MAX_FILES: Final = 5000
@@ -91,7 +91,7 @@ def delete_secret_file(file: SecretFile) -> None:
         FileWriteError: The file cannot be deleted.
     """
     try:
-        if _hash_file(file.path) == file.sha256:
+        if file_sha256(file.path) == file.sha256:
             filesystem.remove(file.path)
             _remove_empty_folders(file)
     except FileNotFoundError:
@@ -117,7 +117,7 @@ def _describe(path: Path, folder: Path | None) -> list[SecretFile]:
     if path.is_dir():
         return [file for child in path.iterdir() for file in _describe(child, folder or path)]
     listed_under = os.fsencode(folder.absolute()) if folder else b""
-    return [SecretFile(os.fsencode(path.absolute()), _hash_file(path), listed_under)]
+    return [SecretFile(os.fsencode(path.absolute()), file_sha256(path), listed_under)]
 
 
 def _read_list(path: Path) -> tuple[SecretFile, ...]:
@@ -133,11 +133,6 @@ def _read_list(path: Path) -> tuple[SecretFile, ...]:
 
 def _is_present(file: SecretFile) -> bool:
     try:
-        return _hash_file(file.path) == file.sha256
+        return file_sha256(file.path) == file.sha256
     except OSError:
         return False
-
-
-def _hash_file(path: Path) -> bytes:
-    with path.open("rb") as stream:
-        return hashlib.file_digest(stream, "sha256").digest()

@@ -49,6 +49,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.documents.archives import is_os_metadata
 from lms_desktop.i18n import _
 from lms_desktop.system import filesystem
+from lms_desktop.system.filesystem import file_sha256
 from lms_desktop.system.limited_process import HAS_SUBPROCESSES
 from lms_desktop.trust.file_encryption import decrypt_file, encrypt_file
 from lms_desktop.trust.local_keys import working_copy_id, working_copy_key
@@ -808,12 +809,6 @@ def _claimed_elsewhere(folder: Path) -> bool:
         return int(pid) != os.getpid() and psutil.Process(int(pid)).create_time() == float(started)
     except (OSError, ValueError, psutil.Error):
         return False
-
-
-def file_sha256(path: Path) -> bytes:
-    """Hash a file. Raises OSError."""
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").digest()
 
 
 def _fingerprint(name: str, sha256: bytes) -> str:

@@ -23,6 +23,7 @@ from lms_desktop.client.workspaces.state import WorkspaceFile, conflict_name
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.system import filesystem
+from lms_desktop.system.filesystem import file_sha256
 from lms_desktop.trust.receipts import FileEntry
 
 MAX_SYNCED_FILES: Final = 1_000
@@ -125,7 +126,7 @@ class WorkspaceFolder:
             return self._hashes[name][1]
         # Like Git, distrust a recent timestamp: another save could still get the same one.
         is_settled = abs(time.time() - status.st_mtime) > _TIMESTAMP_RESOLUTION_S
-        digest = working_copies.file_sha256(self.path / name)
+        digest = file_sha256(self.path / name)
         if is_settled:
             self._hashes[name] = signature, digest
         return digest
@@ -149,7 +150,7 @@ class WorkspaceFolder:
                 filesystem.replace(path, working_copies.unique_path(path))
             elif path.is_dir():
                 filesystem.remove_folder(path)
-            elif path.exists() and (current := working_copies.file_sha256(path)) not in (
+            elif path.exists() and (current := file_sha256(path)) not in (
                 replaces,
                 entry.sha256,
             ):
@@ -164,7 +165,7 @@ class WorkspaceFolder:
         """Delete a file unless it has changed. Raises FileWriteError."""
         path = self.path / entry.name
         with working_copies.disk_errors(path):
-            if path.is_file() and working_copies.file_sha256(path) == entry.sha256:
+            if path.is_file() and file_sha256(path) == entry.sha256:
                 filesystem.remove(path)
 
     def make_folders(self, names: Collection[str]) -> None:

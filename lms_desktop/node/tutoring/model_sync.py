@@ -5,7 +5,6 @@ add-model` like any other. Interrupted transfers resume.
 """
 
 import asyncio
-import hashlib
 import logging
 import shutil
 import subprocess
@@ -18,6 +17,7 @@ from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.peer_transport import PeerTransport, Sender
 from lms_desktop.protocol.peers import MODEL_CHUNK_BYTES, GetModel, ModelFile, ReadModel, SharedModel
 from lms_desktop.system import filesystem
+from lms_desktop.system.filesystem import file_sha256
 from lms_desktop.system.subprocesses import (
     start_subprocess,
     subprocess_command,
@@ -146,7 +146,7 @@ class ModelSync:
                 if not 0 < len(chunk) <= file.size - offset:
                     raise OSError(f"{file.name} has an unexpected size")
                 await asyncio.to_thread(_append, path, chunk)
-            if await asyncio.to_thread(_sha256, path) != file.sha256:
+            if await asyncio.to_thread(file_sha256, path) != file.sha256:
                 filesystem.remove(path)
                 raise OSError(f"{file.name} does not match its hash")
 
@@ -194,8 +194,3 @@ def _read_chunk(path: Path, offset: int) -> bytes:
 def _append(path: Path, chunk: bytes) -> None:
     with path.open("ab") as file:
         file.write(chunk)
-
-
-def _sha256(path: Path) -> bytes:
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").digest()

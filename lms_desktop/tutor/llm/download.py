@@ -15,9 +15,10 @@ from typing import Any, Final
 
 from lms_desktop.errors import translatable
 from lms_desktop.system import filesystem
+from lms_desktop.system.filesystem import file_sha256
 from lms_desktop.tutor.llm import model_store
 from lms_desktop.tutor.llm.model_store import ModelError, ProgressCallback
-from lms_desktop.tutor.model_catalog import PinnedFile, PinnedModel, file_sha256
+from lms_desktop.tutor.model_catalog import PinnedFile, PinnedModel
 
 HUB_URL: Final = "https://huggingface.co"
 TIMEOUT_S: Final = 30.0
@@ -106,7 +107,7 @@ def download_files(
             with _hub(model.repository, mirror) as api:
                 _download_file(api, model, file, path, report)
         report()
-        if _file_size(path) != file.size or (file.sha256 and file_sha256(path) != file.sha256):
+        if _file_size(path) != file.size or (file.sha256 and file_sha256(path).hex() != file.sha256):
             filesystem.remove(path)
             raise ModelError(
                 translatable("Checksum mismatch for {name}. The file was deleted. Try again.", name=file.name)

@@ -24,6 +24,7 @@ from lms_desktop.protocol.models import (
     ModelReport,
 )
 from lms_desktop.system import filesystem
+from lms_desktop.system.filesystem import file_sha256
 from lms_desktop.system.gpu import gpu_memory
 from lms_desktop.tutor.llm import download, loader, model_store
 from lms_desktop.tutor.llm.model_store import ModelError, ModelInfo, ProgressCallback
@@ -32,7 +33,6 @@ from lms_desktop.tutor.model_catalog import (
     QUANTIZED_MODELS,
     PinnedModel,
     QuantizedModel,
-    file_sha256,
 )
 
 _DESCRIPTIONS = {
@@ -138,7 +138,7 @@ def _needs_conversion(folder: Path) -> bool:
         return False
     model = _choose_version(folder.name, gpu_memory())
     return isinstance(model, QuantizedModel) and all(
-        (folder / file.name).is_file() and file_sha256(folder / file.name) == file.sha256
+        (folder / file.name).is_file() and file_sha256(folder / file.name).hex() == file.sha256
         for file in model.original.files
     )
 

@@ -22,9 +22,10 @@ import safetensors
 from numpy.typing import NDArray
 from safetensors.numpy import save_file
 
+from lms_desktop.system.filesystem import file_sha256
 from lms_desktop.system.limited_process import is_low_priority_thread, lower_thread_priority
 from lms_desktop.tutor import cuda
-from lms_desktop.tutor.model_catalog import MINILM, SEARCH_MODELS_FOLDER, PinnedModel, file_sha256
+from lms_desktop.tutor.model_catalog import MINILM, SEARCH_MODELS_FOLDER, PinnedModel
 from lms_desktop.tutor.retrieval import model_cache
 
 FloatArray = NDArray[np.float32]
@@ -94,7 +95,7 @@ class SearchModel:
         for path, digest in self._hashes.items():
             if not path.is_file():
                 raise EncoderError(f"The tutor is not fully installed: {path} is missing. {DOWNLOAD_HINT}")
-            if file_sha256(path) != digest:
+            if file_sha256(path).hex() != digest:
                 raise EncoderError(f"{path} is corrupt: its SHA-256 is not {digest}. {DOWNLOAD_HINT}")
 
     def is_installed(self) -> bool:
@@ -198,7 +199,7 @@ def load_session(
         _PREPARATION_VERSION,
         runtime.__version__,
         platform.machine(),
-        file_sha256(graph),
+        file_sha256(graph).hex(),
         weights_version,
     )
 

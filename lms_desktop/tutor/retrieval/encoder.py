@@ -14,7 +14,8 @@ import numpy as np
 from safetensors.numpy import load_file
 
 from lms_desktop.resources import resource
-from lms_desktop.tutor.model_catalog import MINILM, file_sha256
+from lms_desktop.system.filesystem import file_sha256
+from lms_desktop.tutor.model_catalog import MINILM
 from lms_desktop.tutor.retrieval import bert
 from lms_desktop.tutor.retrieval.bert import EncoderError as EncoderError
 from lms_desktop.tutor.retrieval.bert import FloatArray as FloatArray
@@ -82,7 +83,7 @@ class OnnxEncoder:
             return passage_weights() | bert.to_initializers(_adapted_weights(model))
 
         graph = resource("tutor", GRAPH_FILE)
-        adapter_sha256 = file_sha256(resource("tutor", QUERY_ADAPTER_FILE))
+        adapter_sha256 = file_sha256(resource("tutor", QUERY_ADAPTER_FILE)).hex()
         self._passages = bert.load_session("passages", graph, ENCODER.sha256, passage_weights)
         self._queries = bert.load_session("queries", graph, ENCODER.sha256 + adapter_sha256, query_weights)
 

@@ -16,9 +16,10 @@ import pytest
 from lms_desktop.cli import tutor
 from lms_desktop.node.tutoring import model_sync
 from lms_desktop.protocol.models import FALLBACK_SUFFIX, ModelInventory, ModelProgress, ModelReport
+from lms_desktop.system.filesystem import file_sha256
 from lms_desktop.tutor.llm import conversion, loader, model_setup, model_store
 from lms_desktop.tutor.llm.model_store import ModelError, ModelInfo, ProgressCallback
-from lms_desktop.tutor.model_catalog import LANGUAGE_MODELS, QUANTIZED_MODELS, QuantizedModel, file_sha256
+from lms_desktop.tutor.model_catalog import LANGUAGE_MODELS, QUANTIZED_MODELS, QuantizedModel
 from tests.tutor.gguf_files import write_gguf
 from tests.tutor.hub import REPOSITORY, Mirror, pin_model, serve
 from tests.tutor.model_folders import write_model, write_raw_safetensors
@@ -232,7 +233,7 @@ def test_power_cut_during_conversion_loses_no_download(
     mirror.seen.clear()
     assert_only_gguf_remains(model_setup.install(model, after_cut), after_cut)
     assert not mirror.seen
-    assert len({file_sha256(path) for path in tmp_path.glob("*/models/small/model.gguf")}) == 1
+    assert len({file_sha256(path).hex() for path in tmp_path.glob("*/models/small/model.gguf")}) == 1
 
 
 def test_weights_left_by_a_power_cut_after_conversion_are_deleted(model: QuantizedModel, store: Path) -> None:
@@ -337,7 +338,7 @@ def test_converted_model_is_offered_to_other_hosts_with_its_hash(model: Quantize
     model_setup.install(model, store)
     folder = store / "models" / model.name
     (shared,) = model_sync._list_model_files(folder)
-    assert (shared.name, shared.sha256.hex()) == ("model.gguf", file_sha256(folder / "model.gguf"))
+    assert (shared.name, shared.sha256.hex()) == ("model.gguf", file_sha256(folder / "model.gguf").hex())
 
 
 def test_job_reports_the_download_and_then_the_conversion(

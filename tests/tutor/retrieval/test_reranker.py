@@ -10,7 +10,8 @@ import numpy as np
 import pytest
 
 from lms_desktop.cli import tutor
-from lms_desktop.tutor.model_catalog import PinnedFile, PinnedModel, file_sha256
+from lms_desktop.system.filesystem import file_sha256
+from lms_desktop.tutor.model_catalog import PinnedFile, PinnedModel
 from lms_desktop.tutor.retrieval import bert
 from lms_desktop.tutor.retrieval import reranker as rerankers
 from lms_desktop.tutor.retrieval.encoder import ENCODER
@@ -81,10 +82,12 @@ def mirror(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Mirror]:
     """A Hub with small doubles of the encoder and both rerankers, none of which is installed."""
     folder = write_model(tmp_path / "served")
     monkeypatch.setattr(bert, "SEARCH_MODELS_FOLDER", tmp_path / "share")
-    files = tuple(PinnedFile(path.name, path.stat().st_size, file_sha256(path)) for path in folder.iterdir())
+    files = tuple(
+        PinnedFile(path.name, path.stat().st_size, file_sha256(path).hex()) for path in folder.iterdir()
+    )
     sample = bert.SearchModel(PinnedModel("sample", REPOSITORY, REVISION, files), "")
     sample.install(folder)
-    digest = file_sha256(sample.folder / bert.WEIGHTS_FILE)
+    digest = file_sha256(sample.folder / bert.WEIGHTS_FILE).hex()
     shutil.rmtree(sample.folder)
     encoder, *others = (
         bert.SearchModel(replace(sample.published, name=model.published.name), digest)

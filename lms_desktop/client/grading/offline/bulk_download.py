@@ -13,7 +13,6 @@ folder.
 
 import asyncio
 import csv
-import hashlib
 import unicodedata
 from collections import Counter
 from collections.abc import Callable
@@ -48,6 +47,7 @@ from lms_desktop.documents.pdf_check import check_header_and_trailer
 from lms_desktop.i18n import _
 from lms_desktop.school.people.people import list_accounts
 from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.system.filesystem import file_sha256
 
 MAX_CONCURRENT_DOWNLOADS = 6
 INDEX_FILE = "index.csv"
@@ -314,8 +314,7 @@ def _is_downloaded(path: Path, file: FileEntry) -> bool:
     try:
         if path.is_symlink() or path.stat().st_size != file.size:
             return False
-        with path.open("rb") as stream:
-            return hashlib.file_digest(stream, "sha256").digest() == file.sha256
+        return file_sha256(path) == file.sha256
     except OSError:
         return False
 

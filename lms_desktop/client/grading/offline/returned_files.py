@@ -16,7 +16,6 @@ The rest of the path was chosen by the student and must never affect the match.
 """
 
 import asyncio
-import hashlib
 import re
 import unicodedata
 from collections.abc import Callable, Sequence
@@ -46,7 +45,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import temp_files
 from lms_desktop.i18n import _
 from lms_desktop.school.grading.grades import GradeFile
-from lms_desktop.system.filesystem import remove, remove_folder
+from lms_desktop.system.filesystem import file_sha256, remove, remove_folder
 from lms_desktop.trust.item_encryption import FileKey, generate_item_key
 
 _USERNAME = re.compile(r"\(([a-z0-9][a-z0-9._@+-]*)\)", re.IGNORECASE | re.ASCII)
@@ -434,8 +433,7 @@ def _extract_if_new(
     returned: bytes | None,
 ) -> bool:
     source.extract(entry, destination)
-    with destination.open("rb") as file:
-        digest = hashlib.file_digest(file, "sha256").digest()
+    digest = file_sha256(destination)
     if digest in submitted or digest == returned:
         remove(destination)
         return False
