@@ -109,7 +109,11 @@ class BlobPolicy:
         """Return every blob that is not garbage, or None if that is not known yet."""
         if self._ledger.applied < self._host.raft.commit_index or (in_transit := self._in_transit()) is None:
             return None
-        return in_transit.union(*self.eviction_classes())
+        return in_transit | self.in_ledger()
+
+    def in_ledger(self) -> set[bytes]:
+        """Return every blob that the ledger refers to."""
+        return {digest for group in self.eviction_classes() for digest in group}
 
     def gc_roots(self) -> set[bytes] | None:
         """Return the blobs that garbage collection must keep, or None if it is not safe to collect now.

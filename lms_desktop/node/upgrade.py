@@ -43,7 +43,7 @@ STORES: Final[dict[str, Sequence[str]]] = {
     LEDGER_FILE: database.MIGRATIONS,
     outbox_db.FILE_NAME: outbox_db.MIGRATIONS,
     f"{HANDOFF_DIR}/{outbox_db.FILE_NAME}": outbox_db.MIGRATIONS,
-    "values-*.db": value_store.MIGRATIONS,
+    value_store.FILE_PATTERN: value_store.MIGRATIONS,
     f"blobs/{small_objects.DATABASE_FILE}": small_objects.MIGRATIONS,
 }
 """The migrations of each database, by glob pattern. The ledger's version also covers the plain files."""

@@ -126,8 +126,9 @@ class ValueAck(Record):
 
     Attributes:
         copies: The number of machines that have it on disk, including this one.
-        durable: At least two of those machines keep their data across reboots (are not guests). One is enough
-            if the school has no second such machine.
+        durable: Another storage node has confirmed it, and two of those machines keep their data across
+            reboots (are not guests). A school's only storage node confirms its own values, and one copy is
+            enough if the school has no second machine that keeps its data.
     """
 
     copies: Count

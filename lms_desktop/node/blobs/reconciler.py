@@ -141,6 +141,16 @@ class BlobReconciler:
             self._complete.discard(digest)
             self._missing.pop(digest, None)
 
+    def allowances(self, digest: bytes) -> Sequence[Allowance]:
+        """Return the sizes that commands declared for a blob that this storage node lacks."""
+        return self._missing[digest].allowances if digest in self._missing else ()
+
+    def look_up(self, digest: bytes) -> None:
+        """Look on disk again for a missing blob. Call this after it has arrived in another way."""
+        if digest in self._missing:
+            self._missing[digest].is_looked_up = False
+            self.wake()
+
     @property
     def missing_count(self) -> int:
         """The number of required blobs that are not known to be stored completely."""
@@ -277,7 +287,7 @@ class BlobReconciler:
     async def _fetch_blob(self, digest: bytes, blob: _MissingBlob) -> None:
         try:
             if blob.allowances:
-                await self._check_size(digest, blob.allowances)
+                await self.check_size(digest, blob.allowances)
             essential = digest not in self._materials
             transfer = self._swarm.start(
                 digest, self._sources, essential=essential, wait=False, is_prefetch=not blob.is_replica
@@ -296,7 +306,7 @@ class BlobReconciler:
         else:
             self._mark_complete(digest)
 
-    async def _check_size(self, digest: bytes, allowances: Sequence[Allowance]) -> None:
+    async def check_size(self, digest: bytes, allowances: Sequence[Allowance]) -> None:
         """Raise `InvalidBlobError` unless the blob fits in the size that some command declared for it."""
         size = Manifest.decode(await self._swarm.fetch_manifest(digest, self._sources)).total_size
         for allowance in allowances:

@@ -228,6 +228,14 @@ class RaftHost:
         return self.raft.voters
 
     @property
+    def is_only_storage_node(self) -> bool:
+        """Whether this is the school's only storage node, which confirms its own work.
+
+        It must also lead, because a ledger that is being replayed passes through the time when there was one.
+        """
+        return self.is_leader and list(self.ledger.storage_nodes()) == [self.machine]
+
+    @property
     def is_voter(self) -> bool:
         """Whether this machine's current incarnation is a voter. `voters` may refer to an older one."""
         return self.leadership.is_voter

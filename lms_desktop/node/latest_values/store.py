@@ -4,10 +4,11 @@ import asyncio
 import logging
 import secrets
 import sqlite3
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass
+from enum import IntEnum
 from itertools import takewhile
 from pathlib import Path
 from typing import Final, NamedTuple, TypeVar
@@ -17,7 +18,7 @@ from msgspec.structs import astuple, replace
 from lms_desktop.node.errors import DiskFailedError, corruption_error
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.storage.database import checkpoint_wal, connect_reader, is_corruption, truncate_wal
-from lms_desktop.node.storage.migrations import migrate
+from lms_desktop.node.storage.migrations import check_version, connect_read_only, migrate
 from lms_desktop.node.storage.salvage import finish_salvage, salvage
 from lms_desktop.protocol.latest_values import (
     ARRIVAL_TOLERANCE_MS,
@@ -45,17 +46,39 @@ CREATE TABLE latest_values (
     PRIMARY KEY (topic, subject, author, slot)
 ) STRICT;
 """
-MIGRATIONS: Final = (_VERSION_1,)
+_CONFIRMATIONS: Final = """
+ALTER TABLE latest_values ADD COLUMN confirmation INTEGER NOT NULL DEFAULT 2;
+CREATE INDEX latest_values_unconfirmed ON latest_values (subject, author) WHERE confirmation = 1;
+"""
+"""See `Confirmation`."""
+MIGRATIONS: Final = (_VERSION_1, _CONFIRMATIONS)
+FILE_PATTERN: Final = "values-*.db"
+_VALUE_COLUMN: Final = 8
 _KEY: Final = "(topic, subject, author, slot) = (?, ?, ?, ?)"
 _UPSERT: Final = """
-INSERT INTO latest_values VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
-SET (written_ms, received_ms, followed_ms, is_local, value) =
-    (excluded.written_ms, excluded.received_ms, excluded.followed_ms, excluded.is_local, excluded.value)
+INSERT INTO latest_values VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
+SET (written_ms, received_ms, followed_ms, is_local, value, confirmation) = (
+    excluded.written_ms, excluded.received_ms, excluded.followed_ms, excluded.is_local, excluded.value,
+    excluded.confirmation)
 """
 """Updates a row in place, which writes fewer pages than replacing it."""
 _SELECT: Final = "SELECT value, written_ms, received_ms, followed_ms FROM latest_values"
 _DISK_FAILURE_CODES: Final = (sqlite3.SQLITE_IOERR_FSYNC, sqlite3.SQLITE_IOERR_WRITE)
 _log = logging.getLogger(__name__)
+
+
+class Confirmation(IntEnum):
+    """Whether this machine answers for a value. The numbers are stored.
+
+    Attributes:
+        CONFIRMED: Another storage node has it, or it is not work.
+        UNCONFIRMED: It may exist only here.
+        UNCHECKED: It comes from a release that kept no record of this, so a storage node has to be asked.
+    """
+
+    CONFIRMED = 0
+    UNCONFIRMED = 1
+    UNCHECKED = 2
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,6 +105,7 @@ class ValueInfo(NamedTuple):
     blobs: tuple[bytes, ...]
     blob_bytes: int
     times: ValueTimes
+    confirmation: Confirmation = Confirmation.CONFIRMED
 
     @classmethod
     def of(cls, value: LatestValue, times: ValueTimes) -> "ValueInfo":
@@ -112,11 +136,12 @@ class _QueuedPut(NamedTuple):
     times: ValueTimes
     is_local: bool
     is_witnessed: bool
+    confirmation: Confirmation
     result: asyncio.Future[PutStatus]
 
 
-def _store_path(folder: Path, cluster_id: bytes) -> Path:
-    # Named after the cluster, so that it can stay in place through rebuilds, recoveries and rejoins.
+def store_path(folder: Path, cluster_id: bytes) -> Path:
+    """Return the database's path. It names the cluster, to stay in place through recoveries and rejoins."""
     return folder / f"values-{cluster_id.hex()[:16]}.db"
 
 
@@ -128,7 +153,7 @@ def _prepare(db: sqlite3.Connection, path: Path) -> None:
 
 
 def _is_valid_row(row: Sequence[object]) -> bool:
-    raw = row[-1]
+    raw = row[_VALUE_COLUMN] if len(row) > _VALUE_COLUMN else None
     try:
         return isinstance(raw, bytes) and list(LatestValue.parse(raw).key) == list(row[:4])
     except WireError:
@@ -141,10 +166,36 @@ def _select(db: sqlite3.Connection, clause: str = "", params: Sequence[object] =
 
 def read_snapshot(folder: Path, cluster_id: bytes) -> Iterator[TimedValue]:
     """Yield a data folder's values in one read-only transaction. Blocking. Raises `sqlite3.Error`."""
-    path = _store_path(folder, cluster_id)
+    path = store_path(folder, cluster_id)
     if path.exists():
         with closing(connect_reader(path)) as db:
             yield from _select(db)
+
+
+def count_unconfirmed(path: Path, *, with_unchecked: bool = True) -> int:
+    """Count the pieces of work that a closed store answers for. Writes nothing.
+
+    A missing or corrupt store counts as empty. Other SQLite errors and `DataVersionError` propagate.
+    """
+    if not path.exists():
+        return 0
+    pieces: set[tuple[int, int]] = set()
+    try:
+        with connect_read_only(path) as db:
+            version = check_version(db, path, MIGRATIONS)
+            has_marks = version > MIGRATIONS.index(_CONFIRMATIONS)
+            if has_marks:
+                pieces.update(db.execute("SELECT subject, author FROM latest_values WHERE confirmation = 1"))
+            if version and with_unchecked:
+                unchecked = _select(db, "WHERE confirmation = 2" if has_marks else "")
+                values = (LatestValue.parse(raw) for raw, _times in unchecked)
+                pieces.update((value.subject, value.author) for value in values if value.is_work)
+    except WireError:
+        _log.error("%s is damaged", path.name)
+    except sqlite3.DatabaseError as error:
+        if not is_corruption(error):
+            raise
+    return len(pieces)
 
 
 def _merge_times(ours: ValueTimes, theirs: ValueTimes) -> ValueTimes:
@@ -170,7 +221,7 @@ class ValueStore:
         self.run = secrets.randbits(62)
         self.is_damaged = False
         self.disk_failure: DiskFailedError | None = None
-        self._path = _store_path(folder, cluster_id)
+        self._path = store_path(folder, cluster_id)
         self._cluster_id = cluster_id
         self._now_ms = now_ms
         self._quota = quota
@@ -180,6 +231,7 @@ class ValueStore:
         self._total_bytes = self._change_count = 0
         self._feed: dict[ValueKey, int] = {}  # the number of each value's last change, ascending
         self._queue: list[_QueuedPut] = []
+        self._confirmed: dict[ValueKey, tuple[int, int]] = {}  # versions whose marks are still on disk
         self._flusher: asyncio.Task[None] | None = None
 
     def put(
@@ -189,6 +241,7 @@ class ValueStore:
         times: ValueTimes | None = None,
         is_local: bool = False,
         is_witnessed: bool = False,
+        confirmation: Confirmation = Confirmation.CONFIRMED,
     ) -> asyncio.Future[PutStatus]:
         """Verify and store a value. Those that arrive during one fsync share the next.
 
@@ -198,13 +251,37 @@ class ValueStore:
             is_local: It was written on this machine, which is responsible for replicating it.
             is_witnessed: `times` come from a storage node or a backup, so the value does not count as
                 arriving now.
+            confirmation: Stored with the value, unless this version is already there.
         """
         times = times or ValueTimes(self._now_ms(), self._now_ms())
         result: asyncio.Future[PutStatus] = asyncio.get_running_loop().create_future()
-        self._queue.append(_QueuedPut(value, public_keys, times, is_local, is_witnessed, result))
-        if self._flusher is None or self._flusher.done():
-            self._flusher = asyncio.create_task(self._flush())
+        self._queue.append(
+            _QueuedPut(value, public_keys, times, is_local, is_witnessed, confirmation, result)
+        )
+        self.flush()
         return result
+
+    def count_before_opening(self) -> int:
+        """Count the unconfirmed pieces of work with one quick query, while the store is still closed."""
+        with suppress(sqlite3.Error, OSError, UnicodeError):  # Opening the store reports it.
+            return count_unconfirmed(self._path, with_unchecked=False)
+        return 0
+
+    def confirmation(self, key: ValueKey) -> Confirmation:
+        """Return whether this machine answers for the stored version of a value."""
+        info = self._info(key)
+        if info is None or (key in self._confirmed and info.version <= self._confirmed[key]):
+            return Confirmation.CONFIRMED
+        return info.confirmation
+
+    def confirm(self, key: ValueKey, version: tuple[int, int]) -> None:
+        """Clear a value's mark with the next `put` or `flush`, unless it is newer than `version`."""
+        self._confirmed[key] = version
+
+    def flush(self) -> None:
+        """Start writing whatever is waiting."""
+        if (self._queue or self._confirmed) and (self._flusher is None or self._flusher.done()):
+            self._flusher = asyncio.create_task(self._flush())
 
     async def read(self, request: GetValues) -> ValuePage:
         """Return one page of values."""
@@ -240,9 +317,18 @@ class ValueStore:
 
     async def local_values(self) -> list[tuple[LatestValue, ValueTimes]]:
         """Return the values that were written on this machine."""
-        return await self._run(
-            lambda db: [(LatestValue.parse(raw), times) for raw, times in _select(db, "WHERE is_local")]
-        )
+        return await self._run(self._parse_all, "WHERE is_local")
+
+    async def unconfirmed_copies(self) -> list[tuple[LatestValue, ValueTimes]]:
+        """Return the other values that this machine answers for, or that have yet to be checked."""
+        return await self._run(self._parse_all, "WHERE confirmation AND NOT is_local")
+
+    async def confirm_unchecked_copies(self) -> None:
+        """Clear the marks of the unchecked values that were written on other machines."""
+        sql = "SELECT topic, subject, author, slot FROM latest_values WHERE confirmation = 2 AND NOT is_local"
+        for key in await self._run(lambda db: db.execute(sql).fetchall()):
+            if (info := self._info(key)) is not None and info.confirmation is Confirmation.UNCHECKED:
+                self.confirm(key, info.version)
 
     def contents(self) -> list[ValueInfo] | None:
         """Describe every stored value, or return None while the database is not open."""
@@ -262,25 +348,35 @@ class ValueStore:
     async def close(self) -> None:
         """Close the database. Values that were not acknowledged may be lost."""
         await cancel_and_wait(self._flusher)
+        if self._confirmed:
+            with suppress(sqlite3.Error, OSError):  # The storage nodes are asked again at the next boot.
+                await self._run(self._write, [], dict(self._confirmed))
         await asyncio.wrap_future(self._worker.submit(self._disconnect))
         self._worker.submit(self._disconnect)  # a peer's request may have reopened it meanwhile
         self._worker.shutdown()
 
     async def _flush(self) -> None:
-        while self._queue:
+        while True:
             batch = self._queue
             self._queue = []
+            confirmed = dict(self._confirmed)
             try:
-                statuses = await self._run(self._write, batch)
+                statuses = await self._run(self._write, batch, confirmed)
                 self.disk_failure = None
             except (sqlite3.Error, OSError) as error:
                 _log.error("could not store %d values: %s", len(batch), error)
                 has_failed = getattr(error, "sqlite_errorcode", 0) in _DISK_FAILURE_CODES
                 self.disk_failure = DiskFailedError(self._path.parent, error) if has_failed else None
                 statuses = [PutStatus.FULL] * len(batch)
+            # Also after a failure, or a full disk would be tried every second. The marks then stay on disk.
+            for key, version in confirmed.items():
+                if self._confirmed.get(key) == version:
+                    del self._confirmed[key]
             for put, status in zip(batch, statuses, strict=True):
                 if not put.result.done():
                     put.result.set_result(status)
+            if not self._queue:
+                return
 
     async def _run(self, operation: Callable[..., T], *args: object) -> T:
         def attempt() -> T:
@@ -315,8 +411,13 @@ class ValueStore:
         db = sqlite3.connect(self._path)
         try:
             _prepare(db, self._path)
-            for raw, times in _select(db):
-                self._index(ValueInfo.of(LatestValue.parse(raw), times))
+            sql = "SELECT value, confirmation, written_ms, received_ms, followed_ms FROM latest_values"
+            for raw, confirmation, *times in db.execute(sql):
+                value = LatestValue.parse(raw)
+                info = ValueInfo.of(value, ValueTimes(*times))
+                if value.is_work and confirmation in (Confirmation.UNCONFIRMED, Confirmation.UNCHECKED):
+                    info = info._replace(confirmation=Confirmation(confirmation))
+                self._index(info)
         except BaseException as error:
             db.close()
             if isinstance(error, WireError):
@@ -346,9 +447,23 @@ class ValueStore:
             db.execute(sql, (*astuple(times), *info.key))
             self._index(info._replace(times=times))
 
-    def _write(self, db: sqlite3.Connection, batch: Sequence[_QueuedPut]) -> list[PutStatus]:
+    def _parse_all(self, db: sqlite3.Connection, clause: str) -> list[tuple[LatestValue, ValueTimes]]:
+        return [(LatestValue.parse(raw), times) for raw, times in _select(db, clause)]
+
+    def _write(
+        self,
+        db: sqlite3.Connection,
+        batch: Sequence[_QueuedPut],
+        confirmed: Mapping[ValueKey, tuple[int, int]],
+    ) -> list[PutStatus]:
         with db:
-            return [self._write_one(db, put) for put in batch]
+            statuses = [self._write_one(db, put) for put in batch]
+            for key, version in confirmed.items():
+                info = self._info(key)
+                if info is not None and info.version <= version:
+                    db.execute(f"UPDATE latest_values SET confirmation = 0 WHERE {_KEY}", key)
+                    self._by_author[info.author][key] = info._replace(confirmation=Confirmation.CONFIRMED)
+            return statuses
 
     def _write_one(self, db: sqlite3.Connection, put: _QueuedPut) -> PutStatus:
         value = put.value
@@ -357,6 +472,8 @@ class ValueStore:
         held = self._by_author.get(value.author, {})
         current = held.get(value.key)
         info = ValueInfo.of(value, put.times)
+        if put.confirmation:
+            info = info._replace(confirmation=put.confirmation)
         if current is not None and current.version >= info.version:
             if current.signature != info.signature:
                 return PutStatus.SUPERSEDED
@@ -372,7 +489,7 @@ class ValueStore:
         added_bytes = info.size - (current.size if current else 0)
         if self._exceeds_quota(added_bytes, authors_values):
             return PutStatus.FULL
-        db.execute(_UPSERT, (*value.key, *astuple(put.times), put.is_local, value.raw))
+        db.execute(_UPSERT, (*value.key, *astuple(put.times), put.is_local, value.raw, int(put.confirmation)))
         self._index(info)
         if info.attempt and not put.is_witnessed:
             self._mark_followed(db, info, authors_values)

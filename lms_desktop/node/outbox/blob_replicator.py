@@ -26,6 +26,7 @@ from itertools import chain
 from msgspec.structs import replace
 
 from lms_desktop.errors import as_text
+from lms_desktop.node.blobs.push import PUSH_TIMEOUT_S
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.consensus.host import RaftHost
@@ -70,8 +71,6 @@ CONGESTED_POLL_S = 3.0
 MIN_GAIN_PER_POLL_BYTE = 10
 """Polling slows down while a transfer gains fewer than this many bytes for each byte of a poll request."""
 REQUEST_TIMEOUT_S = 5.0
-PUSH_TIMEOUT_S = 20.0
-"""How long a storage node has to answer after it receives a pushed chunk, which it must first store."""
 RETRY_DELAYS_S = (0.2, 0.5, 1.0, 2.0, 5.0)
 REJECTED_RETRY_DELAY_S = 30.0
 MAX_CONCURRENT_UPLOADS = 32
@@ -163,8 +162,7 @@ class BlobReplicator:
     @property
     def must_push(self) -> bool:
         """Whether this node must push its blobs to a storage node, because peers cannot connect to it."""
-        is_reachable = self._transport.was_reached and self._transport.is_reachable
-        return not is_reachable and not self._ledger.is_storage_node(self._machine)
+        return not self._transport.is_known_reachable and not self._ledger.is_storage_node(self._machine)
 
     def on_too_few_attestations(self, item: Item) -> None:
         """Go back to collecting attestations after the ledger found too few."""

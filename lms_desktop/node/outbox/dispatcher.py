@@ -75,6 +75,7 @@ class OutboxDispatcher:
         on_change: Called with an item whenever it changes.
         gap_timeout_ms: How long an item may wait for a missing predecessor, while there is a leader, before
             it is rejected.
+        on_accepted: Called with an accepted item just before its outcome is saved.
 
     Attributes:
         order: Holds back items that depend on those of other client sessions.
@@ -88,7 +89,10 @@ class OutboxDispatcher:
         replicator: BlobReplicator,
         on_change: Callable[[Item], None],
         gap_timeout_ms: int = GAP_TIMEOUT_MS,
+        *,
+        on_accepted: Callable[[Item], None] = lambda _item: None,
     ) -> None:
+        self._on_accepted = on_accepted
         self._outbox = outbox
         self._host = host
         self._ledger = host.ledger
@@ -453,6 +457,8 @@ class OutboxDispatcher:
             self._mark_dirty(self._blocked.pop())
         if not item.code and item.manifest is None and has_trait(item.envelope.kind, Trait.COURSE_FILES):
             item.manifest = manifest_published_at(self._ledger.db, index)
+        if not item.code:
+            self._on_accepted(item)
         if item.code:
             self._reject(item)
         elif item.manifest is not None:

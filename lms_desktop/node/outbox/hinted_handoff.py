@@ -26,6 +26,7 @@ from lms_desktop.node.outbox.blob_replicator import BlobReplicator
 from lms_desktop.node.outbox.dispatcher import OutboxDispatcher
 from lms_desktop.node.outbox.outbox import Outbox
 from lms_desktop.node.outbox.outbox_db import Item
+from lms_desktop.node.outbox.unconfirmed_blobs import UnconfirmedBlobs
 from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol.peers import StoreHandoff
 from lms_desktop.school.machines.lifecycle import Void
@@ -51,9 +52,10 @@ class HintedHandoff:
     Args:
         on_change: Called with a local item when another peer has stored a copy of it.
         discard: Called with the blobs of an item that is no longer held.
+        unconfirmed: Takes over the blob of a held item that has been accepted.
     """
 
-    def __init__(
+    def __init__(  # noqa: PLR0913
         self,
         host: RaftHost,
         swarm: Swarm,
@@ -62,7 +64,9 @@ class HintedHandoff:
         replicator: BlobReplicator,
         on_change: Callable[[Item], None],
         discard: Callable[[Sequence[bytes]], None],
+        unconfirmed: UnconfirmedBlobs,
     ) -> None:
+        self._unconfirmed = unconfirmed
         folder = outbox.folder / HANDOFF_DIR
         folder.mkdir(mode=0o700, exist_ok=True)
         # A separate outbox, so that other computers' items cannot use up the room for work written here.
@@ -104,6 +108,10 @@ class HintedHandoff:
     def held_manifests(self) -> set[bytes]:
         """Return the manifest hashes of the blobs held for peers."""
         return {item.manifest for item in self._held.items.values() if item.manifest is not None}
+
+    def held_count(self) -> int:
+        """Count the items held for peers. Their authors' computers may be gone."""
+        return len(self._held.items)
 
     async def _run(self) -> None:
         loop = asyncio.get_running_loop()
@@ -231,7 +239,10 @@ class HintedHandoff:
         finished = self._seen - self._held.items.keys()  # completed by the dispatcher
         blobs: list[bytes] = []
         for item in self._held.items.values():
-            settled = not item.is_pending or self._ledger.outcome(*item.key) is not None
+            outcome = self._ledger.outcome(*item.key)
+            settled = not item.is_pending or outcome is not None
+            if outcome is not None and item.manifest is not None:
+                self._unconfirmed.add([item.manifest], outcome.index)
             if settled or (
                 self._has_expired(item) and leader_known_s >= self._host.timeouts.handoff_expiry_delay_s
             ):
@@ -239,6 +250,7 @@ class HintedHandoff:
                 finished.add(item.key)
                 blobs += referenced_blobs(item.envelope)
         if finished:
+            await self._outbox.flush()  # The blobs' marks must be on disk before the items are gone.
             await self._held.erase(finished)
             self._discard(blobs)
         self._seen = set(self._held.items)

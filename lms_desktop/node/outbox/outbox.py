@@ -2,7 +2,7 @@
 
 An item is fsynced to `outbox.db` before the user is told that it is saved, so it survives app and node
 crashes and a ledger rebuild. Writes use group commit: the next batch fills while the writer thread fsyncs.
-Receipts are stored here too.
+Receipts, and the marks of unconfirmed blobs, are stored here too.
 
 Only what cannot be derived again waits for the disk: a new item, a receipt, or a change passed to `sync`.
 Other changes of state are written lazily. If a crash loses one, the item is pending again, and the dispatcher
@@ -14,7 +14,7 @@ import asyncio
 import sqlite3
 import time
 from collections import Counter
-from collections.abc import Callable, Sequence, Set
+from collections.abc import Callable, Mapping, Sequence, Set
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -69,6 +69,7 @@ class Outbox:
 
     Attributes:
         items: The saved items by command ID.
+        unconfirmed_blobs: The log index of each marked blob's command, by manifest hash.
         quarantined: Where a corrupt database was moved on opening, or None.
     """
 
@@ -90,6 +91,7 @@ class Outbox:
         self._writer = ThreadPoolExecutor(1, "outbox")
         self._changed: dict[CommandKey, Item | None] = {}  # None means that the row is to be deleted.
         self._receipts: dict[CommandKey, tuple[bytes, bool]] = {}
+        self._changed_marks: dict[bytes, int | None] = {}
         self._pending: dict[CommandKey, _PendingSave] = {}
         self._unwritten: list[_PendingSave] = []
         self._waiters: list[asyncio.Future[None]] = []
@@ -100,6 +102,7 @@ class Outbox:
         self.items: dict[CommandKey, Item] = {
             item.key: item for item in map(Item.from_row, db.execute(SELECT_ITEMS))
         }
+        self.unconfirmed_blobs: dict[bytes, int] = dict(db.execute("SELECT * FROM unconfirmed_blobs"))
         self._bytes = sum(len(item.envelope.raw) for item in self.items.values())
 
     @classmethod
@@ -230,7 +233,7 @@ class Outbox:
         """Persist an item's state now. The future resolves once it is on disk."""
         if self.items.get(item.key) is item:
             self._changed[item.key] = item
-        return self._flushed()
+        return self.flush()
 
     def remove(self, item: Item) -> None:
         """Remove an item from memory now and from disk lazily."""
@@ -238,6 +241,19 @@ class Outbox:
             del self.items[item.key]
             self._bytes -= len(item.envelope.raw)
             self._changed[item.key] = None
+            self._schedule_flush()
+
+    def mark_blob(self, digest: bytes, index: int) -> None:
+        """Mark a blob as unconfirmed, lazily, in one transaction with the changes that are made with it."""
+        if digest not in self.unconfirmed_blobs:
+            self.unconfirmed_blobs[digest] = index
+            self._changed_marks[digest] = index
+            self._schedule_flush()
+
+    def unmark_blob(self, digest: bytes) -> None:
+        """Remove a blob's mark from memory now and from disk lazily."""
+        if self.unconfirmed_blobs.pop(digest, None) is not None:
+            self._changed_marks[digest] = None
             self._schedule_flush()
 
     def finish(self, item: Item) -> None:
@@ -279,13 +295,13 @@ class Outbox:
             self.remove(self.items[key])
         for key in keys & self._receipts.keys():
             del self._receipts[key]
-        await self._flushed()
+        await self.flush()
         await asyncio.get_running_loop().run_in_executor(self._writer, self._erase, keys)
 
     def save_receipt(self, key: CommandKey, receipt: bytes, *, durable: bool) -> asyncio.Future[None]:
         """Store or replace a command's receipt. The future resolves once it is on disk."""
         self._receipts[key] = receipt, durable
-        return self._flushed()
+        return self.flush()
 
     async def receipt(self, key: CommandKey) -> tuple[bytes, bool] | None:
         """Return a command's stored (receipt, whether it attests durability), or None."""
@@ -328,11 +344,16 @@ class Outbox:
         await asyncio.get_running_loop().run_in_executor(self._writer, self._db.close)
         self._writer.shutdown()
 
-    def _flushed(self) -> asyncio.Future[None]:
+    def flush(self) -> asyncio.Future[None]:
+        """Write all lazy changes now. The future resolves once they are on disk."""
         future = asyncio.get_running_loop().create_future()
         self._waiters.append(future)
         self._start_flush()
         return future
+
+    @property
+    def _has_lazy_changes(self) -> bool:
+        return bool(self._changed or self._receipts or self._changed_marks)
 
     def _schedule_flush(self) -> None:
         if self._flush_timer is None and self._flush_task is None:
@@ -342,7 +363,7 @@ class Outbox:
         if self._flush_timer is not None:
             self._flush_timer.cancel()
             self._flush_timer = None
-        work = self._unwritten or self._changed or self._receipts or self._waiters
+        work = self._unwritten or self._has_lazy_changes or self._waiters
         if work and self._flush_task is None and not self._closed:
             self._flush_task = asyncio.create_task(self._flush())
 
@@ -353,6 +374,8 @@ class Outbox:
         self._unwritten = []
         changed = self._changed
         self._changed = {}
+        marks = self._changed_marks
+        self._changed_marks = {}
         waiters = self._waiters
         self._waiters = []
         # Receipts stay in memory until they are on disk, so that a failed write retries them.
@@ -369,8 +392,10 @@ class Outbox:
                 rows,
                 deleted,
                 [(*key, *value) for key, value in receipts.items()],
+                marks,
             )
         except sqlite3.Error as error:
+            self._changed_marks = marks | self._changed_marks
             self._on_write_error(new, changed, waiters, error)
         else:
             for key, value in receipts.items():
@@ -385,7 +410,7 @@ class Outbox:
             self._flush_task = None
         if self._unwritten or self._waiters:
             self._start_flush()
-        elif self._changed or self._receipts:
+        elif self._has_lazy_changes:
             self._schedule_flush()
 
     def _resolve(self, new: "_PendingSave", error: NodeError | None) -> None:
@@ -439,7 +464,7 @@ class Outbox:
                 future.set_exception(reason)
         for key, item in changed.items():
             self._changed.setdefault(key, item)  # A change made during the failed write is newer.
-        if (self._changed or self._receipts) and self._flush_timer is None:
+        if self._has_lazy_changes and self._flush_timer is None:
             self._flush_timer = asyncio.get_running_loop().call_later(RETRY_DELAY_S, self._start_flush)
 
     # --- Writer thread ---
@@ -450,6 +475,7 @@ class Outbox:
         rows: Sequence[Row],
         deleted: Sequence[CommandKey],
         receipts: Sequence[Row],
+        marks: Mapping[bytes, int | None],
     ) -> list[bool]:
         """Write a batch in one transaction. Return whether each of `added` has a valid signature."""
         db = self._db
@@ -466,6 +492,11 @@ class Outbox:
                 )
             if receipts:
                 db.executemany("INSERT OR REPLACE INTO outbox_receipts VALUES (?,?,?,?,?)", receipts)
+            for digest, index in marks.items():
+                if index is None:
+                    db.execute("DELETE FROM unconfirmed_blobs WHERE manifest = ?", (digest,))
+                else:
+                    db.execute("INSERT OR REPLACE INTO unconfirmed_blobs VALUES (?, ?)", (digest, index))
             trace("outbox-before-fsync")
             db.execute("COMMIT")
             trace("outbox-after-fsync")

@@ -8,7 +8,7 @@ from typing import Any, Final
 from lms_desktop.node.errors import corruption_error
 from lms_desktop.node.ledger.client_sessions import CommandKey
 from lms_desktop.node.storage.database import checkpoint_wal, is_corruption
-from lms_desktop.node.storage.migrations import check_version, connect_read_only, migrate
+from lms_desktop.node.storage.migrations import check_version, connect_read_only, has_table, migrate
 from lms_desktop.protocol.local import ItemState, OutboxItem, UploadProgress
 from lms_desktop.school.tentative import can_be_tentative
 from lms_desktop.trust.envelope import Envelope
@@ -50,7 +50,16 @@ CREATE TABLE outbox_earlier_receipts (
     PRIMARY KEY (author, client_session, seq)
 ) STRICT, WITHOUT ROWID;
 """
-MIGRATIONS: Final = (_VERSION_1,)
+_UNCONFIRMED_BLOBS: Final = """
+CREATE TABLE unconfirmed_blobs (manifest BLOB PRIMARY KEY, position INTEGER NOT NULL) STRICT, WITHOUT ROWID;
+INSERT INTO unconfirmed_blobs VALUES (x'', 0);
+"""
+MIGRATIONS: Final = (_VERSION_1, _UNCONFIRMED_BLOBS)
+UNCHECKED_BLOBS: Final = b""
+"""The mark that stands for the blobs that were on this disk before its list of unconfirmed blobs began.
+
+They may be from before an update, or the outbox may have been replaced. The node checks them once.
+"""
 
 
 @dataclass(slots=True, eq=False)
@@ -172,7 +181,7 @@ def connect(path: Path) -> sqlite3.Connection:
 
 
 def count_unsynced(folder: Path) -> int:
-    """Count the items of a closed outbox that are unfinished or have no other copy. Writes nothing.
+    """Count a closed outbox's commands that are unfinished or have an unconfirmed blob. Writes nothing.
 
     A missing or corrupt outbox counts as empty. Other SQLite errors and `DataVersionError` propagate.
     """
@@ -188,6 +197,9 @@ def count_unsynced(folder: Path) -> int:
                 " WHERE finished_ms IS NULL OR (state = ? AND attestations = ?)",
                 (str(ItemState.ACCEPTED), encode([])),
             ).fetchone()
+            if has_table(db, "unconfirmed_blobs"):
+                sql = "SELECT count(DISTINCT position) FROM unconfirmed_blobs WHERE manifest <> ?"
+                count += db.execute(sql, (UNCHECKED_BLOBS,)).fetchone()[0]
     except sqlite3.DatabaseError as error:
         if not is_corruption(error):
             raise

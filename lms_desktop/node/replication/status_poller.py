@@ -38,7 +38,7 @@ class StatusPoller:
         """Poll each voter if necessary. Call once a second."""
         host = self._host
         self._polls = {voter: poll for voter, poll in self._polls.items() if not poll.done()}
-        if self._transport.is_reachable or host.is_voter or host.ledger.is_storage_node(host.machine):
+        if self._transport.is_known_reachable or host.is_voter or host.ledger.is_storage_node(host.machine):
             return
         for voter in set(host.voters) - self._polls.keys() - {host.machine}:
             self._polls[voter] = asyncio.create_task(self._poll(voter))

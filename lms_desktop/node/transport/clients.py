@@ -43,6 +43,7 @@ from lms_desktop.protocol.peers import (
     PartAck,
     ProbeSpeed,
     PullEntries,
+    PushBlob,
     ReadModel,
     RequestChunk,
     SignReceipt,
@@ -121,7 +122,7 @@ _POLLOUT: Final = int(zmq.POLLOUT)
 def is_bulk(request: Request[Any]) -> bool:
     """Return whether a request belongs on the connection for chunks, where it cannot delay an autosave."""
     return isinstance(request, _BULK_REQUESTS) or (
-        isinstance(request, StoreBlob) and request.chunk is not None
+        isinstance(request, StoreBlob | PushBlob) and request.chunk is not None
     )
 
 

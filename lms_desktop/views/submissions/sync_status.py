@@ -277,6 +277,14 @@ def offline_badge(files: OfflineFiles) -> tuple[str, str]:
     return text.format(n=files.missing or files.skipped), "warning"
 
 
+def _unsynced_text(count: int) -> str:
+    return ngettext(
+        "Keep this computer on. {n} item has not synced yet.",
+        "Keep this computer on. {n} items have not synced yet.",
+        count,
+    ).format(n=count)
+
+
 async def _local_work_text(session: Session) -> str:
     lines = []
     if titles := await unsubmitted.assignment_titles(session):
@@ -332,8 +340,10 @@ class SyncStatusDialog(Dialog):
         items = await list_pending_items(self._session)
         rejected = await rejected_items_text(self._session)
         local = await _local_work_text(self._session)
-        self._local_work_banner.set_message(local, "warning")
         status = await self._session.status()
+        if status.unsynced and not items:  # autosaves, their files, or other people's work
+            local = "\n".join(filter(None, (_unsynced_text(status.unsynced), local)))
+        self._local_work_banner.set_message(local, "warning")
         copies = await min_replica_count(self._session, await self._session.outbox(), status)
         self._empty.title.setText(stored_text(copies) if copies else _("All work synced"))
         self._offline_banner.set_message(status.offline_message, "warning")

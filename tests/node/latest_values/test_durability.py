@@ -1,7 +1,9 @@
 """When a value counts as durable, and how long it is kept, with real stores and a scripted network."""
 
 import asyncio
+import sqlite3
 from collections.abc import Collection, Iterator
+from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -13,6 +15,8 @@ from msgspec.structs import replace
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.node.errors import PeerError, RequestRejectedError
 from lms_desktop.node.latest_values.service import LatestValueService
+from lms_desktop.node.latest_values.store import count_unconfirmed, store_path
+from lms_desktop.node.latest_values.unconfirmed import GRACE_MS
 from lms_desktop.node.machine.retention_clock import RetentionClock
 from lms_desktop.node.machine.runtime import Clock
 from lms_desktop.protocol.latest_values import GetValues, PutStatus, PutValue, ValueAck
@@ -21,6 +25,7 @@ from lms_desktop.school.people.people import PersonSetActive
 from lms_desktop.school.quizzes.quizzes import AttemptStart
 from lms_desktop.trust.latest_value import KEEP_TTL_S, LatestValue
 from lms_desktop.trust.manifest import Manifest
+from lms_desktop.wire import RULES_VERSION
 from tests.school.world import ADMIN, Classroom, fake_encrypted_item, seed, signing_key_for
 from tests.support.polling import eventually
 
@@ -43,6 +48,7 @@ class Network:
         self.records: list[SimpleNamespace] = []
         world = self.room.world
         self.retention = RetentionClock(folder, Clock(lambda: world.now, lambda: world.now))
+        self.last_entry_ms = world.now
         self.swarm = AsyncMock()
         self.swarm.fetch_manifest.return_value = Manifest(10, 10, (BLOB,)).encode()
 
@@ -55,6 +61,7 @@ class Network:
                 active=number not in removed,
                 guest_token=1 if number in guests else None,
                 storage_node=number in voters,
+                rules_version=RULES_VERSION,
             )
             for number in numbers
         ]
@@ -79,10 +86,17 @@ class Network:
 
         host = Mock(machine=number, voters=voters, clock=Clock(lambda: world.now, lambda: world.now))
         host.retention = self.retention
+        host.is_only_storage_node = voters == [number]
         host.ledger = Mock(db=world.db, machines=lambda: self.records, is_storage_node=voters.__contains__)
         type(host.ledger).applied = PropertyMock(side_effect=lambda: world.index)
+        host.ledger.machine = lambda machine: self.records[machine - 1]
+        type(host.ledger).timestamp = PropertyMock(side_effect=lambda: self.last_entry_ms)
         host.transport = Mock(request=request, on_request=register)
-        self.services[number] = LatestValueService(me, host, Mock(register=register), Mock(), self.swarm, set)
+        host.transport.is_online = lambda machine: self.replies.get(machine, "on") is not None
+        server = Mock(register=register)
+        blobs = Mock(complete_blobs=lambda _digests: set())
+        pusher = Mock(is_needed=False)
+        self.services[number] = LatestValueService(me, host, server, blobs, self.swarm, set, pusher)
         self.services[number].start()
         await eventually(lambda: self.services[number].manifests() is not None)
 
@@ -103,6 +117,16 @@ class Network:
         signed = value.sign(world.genesis.cluster_id, signing_key_for(signer))
         ack: ValueAck = self.run(self.handlers[machine][PutValue](PutValue(signed.raw, wait_ms)))
         return ack
+
+    def wait_for_unconfirmed(self, machine: int, count: int) -> None:
+        async def has_count() -> bool:
+            self.services[machine]._replicator.tick()
+            return self.services[machine].unconfirmed_count() == count
+
+        self.run(eventually(has_count, f"{count} unconfirmed on machine {machine}"))
+
+    def store_path(self, machine: int) -> Path:
+        return store_path(self.folder / str(machine), self.room.world.genesis.cluster_id)
 
     def wait_for_counters(self, machine: int, *counters: int) -> None:
         async def has_exactly_these() -> bool:
@@ -156,7 +180,7 @@ def test_value_reaches_all_three_storage_nodes(network: Network) -> None:
 def test_other_members_stand_in_for_storage_nodes_that_are_off(network: Network) -> None:
     network.start(4)
     network.replies = {2: None, 3: None}
-    assert network.put(1).durable
+    assert network.put(1) == ValueAck(copies=2, durable=False)
     network.wait_for_counters(4, 1)
 
 
@@ -260,3 +284,92 @@ def test_workstation_keeps_work_until_every_primary_replica_has_it(network: Netw
     for machine in (1, 2, 3):
         network.sweep(machine)
         network.wait_for_counters(machine, 1)
+
+
+STORAGE_OFF = {1: None, 2: None, 3: None}
+
+
+def test_only_work_counts_and_only_once_it_is_late(network: Network) -> None:
+    network.start(4)
+    network.replies = dict.fromkeys((1, 2, 3), PutStatus.MISSING_BLOBS)
+    network.put(4, subject=2, wait_ms=0)
+    for counter in (1, 2):
+        assert network.services[4].unconfirmed_count() == 0
+        network.put(4, counter=counter, ttl_s=KEEP_TTL_S, wait_ms=0)
+        network.room.world.now += GRACE_MS // 2
+    assert network.services[4].unconfirmed_count() == 1, "typing does not put the warning off"
+    network.replies = {}
+    network.wait_for_unconfirmed(4, 0)
+
+
+def test_classmates_copy_is_not_durable_and_is_forwarded(network: Network) -> None:
+    network.start(5)
+    network.replies = dict(STORAGE_OFF)
+    assert network.put(5, ttl_s=KEEP_TTL_S) == ValueAck(copies=2, durable=False)
+    assert [network.services[machine].unconfirmed_count() for machine in (4, 5)] == [1, 1]
+    network.run(network.services.pop(5).close())
+    network.run(network.boot(4))
+    assert network.services[4].unconfirmed_count() == 1
+    del network.replies[2]
+    network.wait_for_unconfirmed(4, 0)
+    network.wait_for_counters(2, 1)
+
+
+def test_storage_node_answers_for_a_value_while_the_others_are_off(network: Network) -> None:
+    network.start(4)
+    network.replies = {2: None, 3: None}
+    assert network.put(4, ttl_s=KEEP_TTL_S).durable
+    assert [network.services[machine].unconfirmed_count() for machine in (1, 4)] == [1, 0]
+    network.replies = {}
+    network.wait_for_unconfirmed(1, 0)
+
+
+def test_confirmed_values_raise_no_alarm_when_workstations_start_first(network: Network) -> None:
+    network.start(5)
+    assert network.put(5, ttl_s=KEEP_TTL_S).durable
+    network.replies = dict(STORAGE_OFF)
+    network.run(network.boot(5))
+    network.run(eventually(lambda: network.services[5]._replicator._pending))
+    network.wait_for_unconfirmed(5, 0)
+    network.wait_for_counters(4)
+    assert count_unconfirmed(network.store_path(5)) == 0
+
+
+def test_value_that_a_storage_node_knows_to_be_erased_stops_counting(network: Network) -> None:
+    network.start(4)
+    network.replies = dict(STORAGE_OFF)
+    network.put(4, ttl_s=KEEP_TTL_S, wait_ms=0)
+    network.wait_for_unconfirmed(4, 1)
+    network.replies[1] = PutStatus.ERASED
+    network.wait_for_unconfirmed(4, 0)
+
+
+def test_saves_from_before_the_update_are_checked_without_a_false_alarm(network: Network) -> None:
+    world = network.room.world
+    network.start(4)
+    network.replies = dict(STORAGE_OFF)
+    network.put(4, subject=2, ttl_s=KEEP_TTL_S, wait_ms=0)
+    network.last_entry_ms = world.now + 1
+    world.now += 2
+    network.put(4, ttl_s=KEEP_TTL_S, wait_ms=0)
+    network.run(network.services.pop(4).close())
+    with closing(sqlite3.connect(network.store_path(4))) as db:
+        db.executescript("""
+            DROP INDEX latest_values_unconfirmed; ALTER TABLE latest_values DROP COLUMN confirmation;
+            PRAGMA user_version=101""")
+    assert count_unconfirmed(network.store_path(4)) == 2, "a reset waits for the check"
+
+    network.run(network.boot(4))
+    network.wait_for_unconfirmed(4, 1)  # Only the save that no log entry has followed.
+    network.replies[1] = PutStatus.MISSING_BLOBS
+
+    async def counts_both() -> bool:
+        network.services[4]._replicator.tick()
+        world.now += GRACE_MS
+        return network.services[4].unconfirmed_count() == 2
+
+    network.run(eventually(counts_both))
+    network.replies = {}
+    network.wait_for_unconfirmed(4, 0)
+    network.run(network.services.pop(4).close())
+    assert count_unconfirmed(network.store_path(4)) == 0

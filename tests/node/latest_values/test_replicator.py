@@ -18,7 +18,7 @@ async def test_values_from_before_a_key_reset_are_retried_rarely() -> None:
     ]
     host.transport.request = AsyncMock(return_value=(PutStatus.BAD_SIGNATURE,))
 
-    replicator = ValueReplicator(host)
+    replicator = ValueReplicator(host, lambda _replication, _status: None)
     replicator.add(Mock(raw=b"value"))
     for _tick in range(4 * BACKOFF_TICKS):
         replicator.tick()
