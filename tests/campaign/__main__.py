@@ -17,6 +17,8 @@ from tests.campaign.lab import ViolationError
 from tests.campaign.run import Campaign
 from tests.campaign.schedule import FaultKind
 from tests.campaign.soak import SoakTest
+from tests.campaign.wipes import WipeCampaign
+from tests.support.fast_kdf import derive_quickly, use_kdf
 from tests.support.machines.network import REQUIREMENTS, can_use_namespaces
 
 
@@ -24,6 +26,9 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.campaign", description=__doc__.splitlines()[0])
     parser.add_argument("--faults", type=int, default=200)
     parser.add_argument("--minutes", type=float, help="run a soak test without faults for this long")
+    parser.add_argument(
+        "--wipes", action="store_true", help="check that wiping a synced workstation loses nothing"
+    )
     parser.add_argument("--seed", type=int, default=time.time_ns() % (1 << 31))
     parser.add_argument("--machines", type=int, choices=(3, 5), default=5)
     parser.add_argument("--pace", type=float, default=1.0, help="scale factor for fault durations")
@@ -47,6 +52,11 @@ def main() -> int:
     try:
         if options.minutes:
             print(asyncio.run(SoakTest(folder, options.seed, log).run(options.minutes)))
+        elif options.wipes:
+            use_kdf(derive_quickly)
+            wipes = WipeCampaign(folder, options.seed, options.faults, namespaces=namespaces, log=log)
+            done = asyncio.run(wipes.run())
+            print(f"Seed {options.seed} lost nothing:", ", ".join(f"{n} {kind}" for kind, n in done.items()))
         else:
             campaign = Campaign(
                 folder,

@@ -14,6 +14,7 @@ from tests.campaign.schedule import (
     group_overlapping,
     plan_faults,
 )
+from tests.campaign.wipes import WipeCampaign
 from tests.support.async_tests import async_test
 from tests.support.machines.network import can_use_namespaces
 
@@ -32,6 +33,15 @@ async def test_no_write_is_lost_or_duplicated_under_faults(tmp_path: Path, seed:
     assert outcome.acknowledged > FAULTS
     assert outcome.receipts
     assert outcome.snapshot_boots
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform == "win32", reason="needs SIGSTOP")
+@async_test
+async def test_wiping_a_workstation_without_unsynced_work_loses_nothing(tmp_path: Path, seed: int) -> None:
+    done = await WipeCampaign(tmp_path, seed, 2, namespaces=can_use_namespaces(), log=print).run()
+    assert done["quiz saves"]
+    assert done["workspace saves"]
 
 
 def test_schedule_is_deterministic_and_covers_every_kind() -> None:
