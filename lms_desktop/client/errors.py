@@ -89,8 +89,15 @@ class UnpublishedError(ClientError):
 class FeatureUnavailableError(ClientError):
     """A change needs a newer rules version, which the school gets once all its computers are updated."""
 
-    def __init__(self) -> None:
-        super().__init__(_("This option is not available yet. Ask an administrator to update all computers."))
+    def __init__(self, outdated_names: str) -> None:
+        message = _("This option is not available yet.")
+        if outdated_names:
+            message += " " + _("LMS Desktop needs updating on: {names}.").format(names=outdated_names)
+        hint = _(
+            "Ask an administrator to update all computers, or to update the storage computers and choose "
+            "“Enable now” under Computers."
+        )
+        super().__init__(message, hint=hint)
 
 
 class InvalidFileError(ClientError):

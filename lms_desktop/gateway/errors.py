@@ -4,6 +4,7 @@ import logging
 
 from lms_desktop.client.errors import ClientError, NodeRequestError
 from lms_desktop.errors import translatable
+from lms_desktop.protocol import other_release
 from lms_desktop.protocol.gateway import Refusal
 from lms_desktop.protocol.local import YEAR_ARCHIVED
 from lms_desktop.protocol.rpc import encode_error_reply
@@ -54,6 +55,8 @@ def error_reply(number: int, error: Exception) -> bytes:
     match error:
         case RefusedError():
             refusal = error.refusal
+        case NodeRequestError(code=other_release.ERROR_CODE):  # An installer is restarting the services.
+            refusal = Refusal.BUSY
         case NodeRequestError():
             message = error.message_text if error.code in _EXPLAINED_CODES else FAILED
             return encode_error_reply(number, error.code, message)

@@ -9,6 +9,7 @@ from typing import Final
 
 from aiohttp import web
 
+from lms_desktop import __version__
 from lms_desktop.client.connection.link import ConnectionChanged, Event, Link
 from lms_desktop.client.errors import ClientError
 from lms_desktop.gateway.admission import Admission
@@ -125,7 +126,7 @@ class Hub:
     ) -> tuple[bytes, StudentRequests] | None:
         """Answer the first call, and return a device's key and student if it signs in."""
         challenge = Challenge(
-            *PROTOCOLS, self.admission.cluster_id, random_bytes(32), self.admission.now_ms()
+            *PROTOCOLS, self.admission.cluster_id, random_bytes(32), self.admission.now_ms(), __version__
         )
         await socket.send_bytes(encode(challenge))
         call = await receive_call(socket, MAX_HANDSHAKE_BYTES)

@@ -13,6 +13,7 @@ from lms_desktop.client.connection.link import ConnectionChanged, Event
 from lms_desktop.client.errors import (
     ClientError,
     FileWriteError,
+    IncompatibleNodeError,
     InvalidInputError,
     NodeRequestError,
     SignInError,
@@ -60,7 +61,7 @@ class DeviceStatus:
     While online, `message` can only say why a pairing link was ignored.
     """
 
-    state: Literal["connecting", "online", "offline", "unpaired", "refused", "no-storage"]
+    state: Literal["connecting", "online", "offline", "unpaired", "refused", "outdated", "no-storage"]
     message: str = ""
     hint: str = ""
 
@@ -280,7 +281,8 @@ class App:
             code = self._pairing_link.rpartition("#pair=")[2].strip()
             device = await pair_device(self._open_socket, code)
         except ClientError as error:
-            if is_outage(error) or getattr(error, "code", None) == "no_quorum":
+            is_outdated = isinstance(error, IncompatibleNodeError)
+            if is_outage(error) or is_outdated or getattr(error, "code", None) == "no_quorum":
                 raise
             self._pairing_link = ""
             self._pairing_error = SignInError(error.message, hint=error.hint)
@@ -359,6 +361,8 @@ class App:
         elif _is_unpaired(problem):
             problem = notice if isinstance(notice, SignInError) else problem
             status = DeviceStatus("unpaired", problem.message, problem.hint)
+        elif isinstance(problem, IncompatibleNodeError):
+            status = DeviceStatus("outdated", problem.message, problem.hint)
         elif isinstance(problem, FileWriteError):
             status = DeviceStatus("no-storage", problem.message, problem.hint)
         else:

@@ -210,6 +210,7 @@ function showScreen() {
   const blocked = {
     unpaired: "shell.unpaired",
     refused: "shell.failure",
+    outdated: "shell.failure",
     "no-storage": !hasTypedText(byId("screen")) && "shell.failure",
   }[status.state];
   const [message, args] = [describe(status), { route: route() }];

@@ -492,9 +492,7 @@ def test_parts_of_a_newer_formats_backups_are_left_alone(tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize("cluster_id", [CLUSTER, bytes(32)], ids=["same folder", "own folder"])
-def test_backup_of_an_unpublished_version_is_refused_and_left_untouched(
-    tmp_path: Path, cluster_id: bytes
-) -> None:
+def test_backup_in_an_unknown_format_is_refused_and_left_untouched(tmp_path: Path, cluster_id: bytes) -> None:
     share = tmp_path / "share"
     old = folders.school_folder(share, cluster_id)
     files = {
@@ -504,9 +502,9 @@ def test_backup_of_an_unpublished_version_is_refused_and_left_untouched(
     for path, content in files.items():
         path.parent.mkdir(parents=True)
         path.write_bytes(content)
-    with pytest.raises(UnsupportedBackupFormatError, match="update guide"):
+    with pytest.raises(UnsupportedBackupFormatError, match="unknown format"):
         folders.latest_backup(share)
-    assert "update guide" in str(folders.list_backups(share)[0].problem)
+    assert "unknown format" in str(folders.list_backups(share)[0].problem)
     written = back_up(tmp_path, source_with_files(), keep=1)
     assert folders.latest_backup(share) == written.path
     assert {path: path.read_bytes() for path in files} == files

@@ -83,7 +83,8 @@ def test_trailing_bytes_are_rejected() -> None:
 
 
 @pytest.mark.parametrize(
-    ("version", "word"), [(b"5", "newer"), (b"2", "update guide"), (b"3", "update guide"), (b"17", "newer")]
+    ("version", "word"),
+    [(b"5", "newer"), (b"2", "unknown format"), (b"3", "unknown format"), (b"17", "newer")],
 )
 def test_other_format_version_is_reported(version: bytes, word: str) -> None:
     with pytest.raises(UnsupportedBackupFormatError, match=word):

@@ -66,13 +66,13 @@ def test_an_unreadable_folder_hides_only_its_own_parts(
     assert copy.list_parts() == [intact]
 
 
-def test_archive_of_an_unpublished_version_is_refused_and_left_untouched(tmp_path: Path) -> None:
+def test_archive_in_an_unknown_format_is_refused_and_left_untouched(tmp_path: Path) -> None:
     old = ArchiveCopy(tmp_path, bytes(32), 1)
     old.prepare("Old")
     write_part_file(old.path, b"LMS year archive 1\n\x91\x90")
     before = {path: path.read_bytes() for path in old.path.rglob("*") if path.is_file()}
     for folder in (tmp_path, old.path):
-        with pytest.raises(UnsupportedBackupFormatError, match="update guide"):
+        with pytest.raises(UnsupportedBackupFormatError, match="unknown format"):
             ArchiveCopy(folder, bytes(range(32)), 1).exists()
     new = ArchiveCopy(tmp_path, bytes(range(32)), 1)
     new.prepare("New")

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import zmq
 
+from lms_desktop import __version__
 from lms_desktop.node.errors import RequestRejectedError
 from lms_desktop.node.transport.authenticator import Authenticator
 from lms_desktop.node.transport.local_server import LocalServer
@@ -57,7 +58,7 @@ async def serve(folder: Path) -> None:
     server = LocalServer(context, loop, CurveKeys.generate(), folder)
 
     def hello(_: Hello) -> NodeInfo:
-        return NodeInfo(1, "9.9", None, None, f"pid {os.getpid()}", None, None, 1, bytes(16))
+        return NodeInfo(1, __version__, None, None, f"pid {os.getpid()}", None, None, 1, bytes(16))
 
     async def wait(_: Wait) -> str:
         (folder / "waiting").touch()

@@ -3,7 +3,6 @@
 import asyncio
 from dataclasses import dataclass, replace
 from pathlib import Path
-from types import ModuleType
 
 import pytest
 
@@ -15,7 +14,6 @@ from lms_desktop.client.home_access.devices import open_device_session
 from lms_desktop.client.home_access.gateway_client import GatewayClient, OpenSocket
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import open_own_submission
-from lms_desktop.gateway import hub
 from lms_desktop.gateway.pieces import PieceBuffer
 from lms_desktop.protocol.local import GetStatus
 from lms_desktop.school.courses.announcements import Announcement, list_announcements
@@ -94,16 +92,13 @@ async def test_a_chunk_is_sent_again_if_the_gateway_has_lost_its_pieces(
         assert PieceBuffer.take is take
 
 
-@pytest.mark.parametrize(
-    ("old_side", "message"), [(gateway_client, "page is out of date"), (hub, "update guide")]
-)
 @async_test
-async def test_page_and_gateway_refuse_an_unpublished_version(
-    classroom: Classroom, monkeypatch: pytest.MonkeyPatch, old_side: ModuleType, message: str
+async def test_page_refuses_a_gateway_of_another_release(
+    classroom: Classroom, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(old_side, "PROTOCOLS", (1, 2))
+    monkeypatch.setattr(gateway_client, "__version__", "9.9.9")
     async with open_home(classroom) as home:
-        with pytest.raises(IncompatibleNodeError, match=message):
+        with pytest.raises(IncompatibleNodeError, match="page is out of date"):
             await home.pair(classroom.students[0])
 
 

@@ -127,7 +127,8 @@ def main(settings: Settings, arguments: list[str]) -> int:
         for module in (local_server, node):
             vars(module).update(PROTOCOLS=settings.protocols)
     if settings.version:
-        vars(node).update(__version__=settings.version)
+        for module in (local_server, node):
+            vars(module).update(__version__=settings.version)
     if settings.rules_version:
         vars(wire).update(RULES_VERSION=settings.rules_version)
     if settings.refuse_connections:

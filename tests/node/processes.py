@@ -13,6 +13,7 @@ from pathlib import Path
 import msgspec
 import zmq
 
+from lms_desktop import __version__
 from lms_desktop.config import Provisioning, Seed
 from lms_desktop.demo.nodes import release_ports, reserve_ports
 from lms_desktop.protocol import repair
@@ -224,7 +225,7 @@ class NodeProcess:
     @property
     def number(self) -> int | None:
         """The machine ID, or None before joining."""
-        return self.call(Hello("test", *PROTOCOLS)).machine
+        return self.call(Hello(__version__, *PROTOCOLS)).machine
 
     @property
     def state(self) -> tuple[int, bytes, bytes]:
@@ -292,7 +293,7 @@ class ProcessCluster:
 
     def unsigned(self, machine: NodeProcess, request: AdminRequest) -> RunAdminRequest:
         """Sign a request as the administrator, for a running node's current boot."""
-        info = machine.call(Hello("test", *PROTOCOLS))
+        info = machine.call(Hello(__version__, *PROTOCOLS))
         assert info.machine is not None
         order = SignedRequest(1, info.machine, info.nonce, encode(request))
         return RunAdminRequest(order.sign(self.cluster_id, self.keys.signing).raw)

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from msgspec import Raw, structs
 
+from lms_desktop import __version__
 from lms_desktop.protocol import local
 from lms_desktop.protocol.local import (
     PROTOCOLS,
@@ -67,7 +68,7 @@ def signed_stop_request(
     cluster: ProcessCluster, *, scope: bytes | None = None, key: SigningKey | None = None, **changes: Any
 ) -> RunAdminRequest:
     """Return the administrator's signed stop request, with optional overrides."""
-    hello = cluster.machines[0].call(Hello("test", *PROTOCOLS))
+    hello = cluster.machines[0].call(Hello(__version__, *PROTOCOLS))
     assert hello.machine is not None
     stop = structs.replace(SignedRequest(1, hello.machine, hello.nonce, encode(StopNode())), **changes)
     return RunAdminRequest(stop.sign(scope or cluster.cluster_id, key or cluster.keys.signing).raw)
@@ -100,13 +101,13 @@ def test_wrongly_typed_arguments_are_rejected_as_malformed(cluster: ProcessClust
 
 def test_hello_and_status_describe_the_node(cluster: ProcessCluster) -> None:
     machine = cluster.machines[0]
-    hello = machine.call(Hello("0.0", 1, 9))
+    hello = machine.call(Hello(__version__, 1, 9))
     assert (hello.protocol, hello.cluster_id, hello.machine) == (2, cluster.cluster_id, 2)
     assert (hello.machine_name, hello.school, hello.zone) == ("A", "Hill School", "Europe/Oslo")
     assert hello.rules_version == RULES_VERSION
     assert hello.version
     assert len(hello.nonce) == 16
-    assert rejection_code(machine, Hello("0.0", 3, 9)) == "unsupported"
+    assert rejection_code(machine, Hello(__version__, 3, 9)) == "unsupported"
     status = machine.status
     assert status.quorum_shortfall is None, "the cluster has a quorum"
     assert (status.unsynced, status.guest) == (0, False)
@@ -188,7 +189,7 @@ def test_rejected_command_stays_in_its_authors_outbox(cluster: ProcessCluster) -
 
 def test_storage_node_reports_free_space(cluster: ProcessCluster, tmp_path: Path) -> None:
     (space,) = cluster.machines[0].call(ListStorageSpace())
-    assert space.storage_node == cluster.machines[0].call(Hello("test", *PROTOCOLS)).machine
+    assert space.storage_node == cluster.machines[0].call(Hello(__version__, *PROTOCOLS)).machine
     assert 0 < space.free_bytes < shutil.disk_usage(tmp_path).total
 
 
@@ -241,7 +242,7 @@ def test_node_without_school_serves_only_machine_requests(tmp_path: Path) -> Non
     cluster = ProcessCluster(tmp_path, "A")
     try:
         machine = cluster.machines[0].start()
-        hello = machine.call(Hello("test", *PROTOCOLS))
+        hello = machine.call(Hello(__version__, *PROTOCOLS))
         assert (hello.cluster_id, hello.machine) == (None, None)
         assert machine.role == "fresh"
         assert machine.call(GetIdentity()).name == "A"
@@ -251,7 +252,7 @@ def test_node_without_school_serves_only_machine_requests(tmp_path: Path) -> Non
         assert rejection_code(machine, RunAdminRequest(unsigned)) == "not_allowed"
         with pytest.raises(CallRejectedError, match="User not found"):
             cluster.create_school(machine, PersonSetActive(99, False))
-        assert machine.call(Hello("test", *PROTOCOLS)).cluster_id is None
+        assert machine.call(Hello(__version__, *PROTOCOLS)).cluster_id is None
         cluster.create_school(machine)
         assert machine.rows(get_person, 1)[0].username == "ada"
     finally:

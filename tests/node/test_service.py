@@ -142,7 +142,7 @@ def test_app_with_other_version_connects_or_reports_incompatibility(tmp_path: Pa
         finally:
             await asyncio.to_thread(link.close)
 
-    cases = ((2, 3, "open it again"), (3, 4, "app is out of date"), (1, 1, "update guide"))
+    cases = ((2, 3, "open it again"), (3, 4, "has been updated"), (1, 1, "has been updated"))
     for number, (low, high, expected) in enumerate(cases):
         data = tmp_path / str(number)
         arguments = ("--data", str(data), "--host", "127.0.0.1", "--port", "0", "--files-port", "0")

@@ -11,6 +11,7 @@ from lms_desktop import __version__
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import DemoSchool
 from tests.e2e.lab import create_classroom, submit_file
+from tests.upgrade.any_release import links_follow_releases
 from tests.upgrade.golden.release import GoldenSchool, observe
 from tests.upgrade.golden.story import Story
 from tests.upgrade.lab import wait_until_in_step
@@ -19,6 +20,10 @@ from tests.upgrade.previous_release import PREVIOUS_VERSION
 
 class _Service(DemoNode):
     """A client of a node that something else runs."""
+
+    def __post_init__(self) -> None:
+        with links_follow_releases():
+            super().__post_init__()
 
     @property
     def is_alive(self) -> bool:
@@ -45,9 +50,9 @@ async def fill_school(school: DemoSchool) -> GoldenSchool:
         story = _ServiceStory(await create_classroom(school, students=3), school.folder / "documents")
         await story.first_term()
         await story.second_term()
-    passphrases = {person.username: person.passphrase for person in school.people}
-    golden = GoldenSchool(0, passphrases, "", story.phone.secret, story.ids)
-    golden.seen = await observe(node, golden)
+        passphrases = {person.username: person.passphrase for person in school.people}
+        golden = GoldenSchool(0, passphrases, "", story.phone.secret, story.ids)
+        golden.seen = await observe(service, golden)
     return golden
 
 

@@ -26,14 +26,13 @@ from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
 from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.rubrics.rubrics import save_rubric
-from lms_desktop.client.machines.machines import create_provisioning_file
+from lms_desktop.client.machines.machines import create_provisioning_file, set_gpu_host
 from lms_desktop.client.overview.dashboard import load_instructor_overview, load_student_overview
 from lms_desktop.client.overview.inbox import load_inbox
 from lms_desktop.client.quizzes.attempt import AttemptState, QuizAttempt, resume_attempt, start_attempt
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.client.tutor import conversations, tutor
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC
@@ -50,6 +49,7 @@ from tests.support.polling import eventually
 from tests.support.quizzes.exam_attempts import essay
 from tests.support.quizzes.exams import open_exam, write_essay
 from tests.support.recovery.backups import back_up
+from tests.support.timeouts import WAIT_S
 from tests.upgrade.lab import grade_late_work
 from tests.upgrade.next_release import Release
 
@@ -224,8 +224,15 @@ class LessonApps:
         await attempt.tick()
         assert (attempt.state, attempt.error) == (AttemptState.ACTIVE, None)
         if submit:
-            await wait_for_submission(await self._session(login), item=await attempt.submit())
+            session = await self._session(login)
+            item = await session.wait_for_state(
+                await attempt.submit(), until=ItemState.DURABLE, timeout_s=WAIT_S
+            )
+            assert item.state is ItemState.DURABLE, item
         return essay(attempt)
+
+    async def tag_gpu_host(self, login: UserLogin, machine: int) -> None:
+        await set_gpu_host(await self._session(login), machine=machine, enabled=True)
 
     async def ask_tutor(self, login: UserLogin, course_id: int, host: str, question: str) -> list[str]:
         """Ask the GPU host once it has indexed the course, and return the quotes of its answer."""

@@ -14,6 +14,7 @@ from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, build_quiz
 from lms_desktop.client.connection.node_client import NodeClient
+from lms_desktop.client.connection.rules_gate import RulesGate
 from lms_desktop.client.connection.timeouts import UNATTENDED
 from lms_desktop.client.courses.course import add_assignment, get_assignment
 from lms_desktop.client.errors import CommandRejectedError, FeatureUnavailableError
@@ -119,10 +120,7 @@ async def send_without_asking(desk: Desk) -> list[int]:
     """Send a new field, record type and command as a faulty app would. Return the rejection codes."""
     codes = []
     async with _signed_in(desk) as session:
-        with (
-            patch.object(session, "supports"),
-            patch("lms_desktop.client.keys.encryption.required_version", return_value=1),
-        ):
+        with patch.object(RulesGate, "allows", return_value=True):
             for use in (_use_field, _use_record_type, _use_command):
                 try:
                     await use(session, desk)

@@ -21,7 +21,7 @@ from lms_desktop.school.schema import Erasable
 from lms_desktop.wire import Record, Since, values_since
 from tests.support.async_tests import async_test
 from tests.upgrade import new_app
-from tests.upgrade.formats import IN_MEMORY_ROWS, Description, Fact, describe_formats, incompatibilities
+from tests.upgrade.formats import Description, Fact, describe_formats, incompatibilities
 from tests.upgrade.freeze import (
     FORMATS_FILE,
     RULES_FILE,
@@ -38,9 +38,14 @@ _REJECT_EVERYTHING = "def require(*arguments, check=require): check(False, Outco
 each_release = pytest.mark.parametrize("release", frozen_releases(), ids=lambda path: path.name)
 
 
+@pytest.fixture(scope="module")
+def facts() -> dict[str, Fact]:
+    return describe_formats()
+
+
 @each_release
-def test_formats_have_only_versioned_additions(release: Path) -> None:
-    problems = changed_formats(release, describe_formats())
+def test_formats_have_only_versioned_additions(release: Path, facts: dict[str, Fact]) -> None:
+    problems = changed_formats(release, facts)
     assert not problems, "\n".join(problems)
 
 
@@ -65,9 +70,33 @@ def test_importing_tests_adds_nothing_to_the_formats() -> None:
     assert [entry for entry in registered if not entry.__module__.startswith("lms_desktop.")] == []
 
 
-def test_no_format_contains_an_in_memory_row() -> None:
-    texts = [fact.text for fact in describe_formats().values()]
-    assert [row for row in IN_MEMORY_ROWS if any(row in text for text in texts)] == []
+@pytest.mark.parametrize(
+    ("name", "is_frozen"),
+    [
+        ("school.Submission", True),  # a command
+        ("client.GradeContent", True),  # encrypted content
+        ("web.StoredUpload", True),  # a phone's unsent work
+        ("school.SchoolYear", True),  # a row that is also inside a command
+        ("school.AuditRow", True),  # a row that is stored as bytes
+        ("protocol.CompletedBackup", True),  # a reply that is also stored as JSON
+        ("protocol.StoreBlob", True),  # a message between nodes
+        ("protocol.ReadLogCopy", True),
+        ("protocol.TextDelta", True),  # a worker's message that nodes forward
+        ("protocol.Hello", True),
+        ("protocol.Challenge", True),
+        ("protocol.PutValue", True),
+        ("query list_attempts", True),
+        ("query list_courses", False),
+        ("school.UnseenAssignmentRow", False),
+        ("client.GradingRow", False),
+        ("protocol.ListMachines", False),
+        ("protocol.PlanRepair", False),
+        ("protocol.FetchPiece", False),
+        ("protocol.AuthorisedQuestion", False),
+    ],
+)
+def test_only_what_outlives_a_release_is_frozen(facts: dict[str, Fact], name: str, is_frozen: bool) -> None:
+    assert (name in facts) == is_frozen
 
 
 @async_test

@@ -13,13 +13,9 @@ from typing import Any, Final, NamedTuple
 import pytest
 
 from lms_desktop import __version__
-from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.client.courses.extensions import close_assignment
+from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.machines import machines
 from lms_desktop.client.machines.updates import load_update_progress, upgrade_rules_version
-from lms_desktop.client.messages import threads
-from lms_desktop.client.overview.search import build_index
 from lms_desktop.client.quizzes.collecting import load_attempt_histories
 from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.config import PROVISIONING_FILE
@@ -51,8 +47,8 @@ from tests.upgrade.next_release import ROOT, Release
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
-OLD_COMMIT: Final = "4b7d59f7"
-OLD_VERSION: Final = "0.4.0"
+OLD_COMMIT: Final = "d032fdb9"
+OLD_VERSION: Final = "0.5.0"
 STORAGE_NAMES: Final = ("A", "B", "C")
 NEW_NODE: Final = tuple(subprocess_command("node"))
 
@@ -224,8 +220,9 @@ async def check_tools(lesson: Lesson, updated: DemoNode, waiting: DemoNode) -> N
     versions = {
         node.name: __version__ if node is updated else OLD_VERSION for node in lesson.room.school.nodes
     }
-    for node in (updated, waiting):
-        listed = (await run_json(subprocess_command("computers", "list"), node))["result"]
+    old_list = lesson.release.module_command("lms_desktop", "computers", "list")
+    for command, node in ((subprocess_command("computers", "list"), updated), (old_list, waiting)):
+        listed = (await run_json(command, node))["result"]
         assert {row["name"]: row["version"] for row in listed["computers"] if row["online"]} == versions
         assert [problem for problem in listed["problems"] if problem["state"] == "fault"] == []
     old_doctor = lesson.release.module_command("lms_desktop", "doctor")
@@ -235,17 +232,9 @@ async def check_tools(lesson: Lesson, updated: DemoNode, waiting: DemoNode) -> N
         assert [each["state"] for each in findings if each["area"] == "messages"] == ["ok"], findings
 
 
-async def check_old_app_grades_but_cannot_release(lesson: Lesson, node: DemoNode) -> None:
-    """Under newer rules it might overlook something, so it keeps the draft for the reopened app."""
-    omar = lesson.login("omar", node)
-    assignment, work = lesson.work.popitem()
-    await lesson.old.catch_up(omar)
-    await lesson.old.grade(omar, assignment, "zofia", 1900)
-    with pytest.raises(AssertionError, match="Update LMS Desktop"):
-        await lesson.old.release(omar, assignment)
-    await lesson.new.release(omar, assignment)
-    assert 1900 in await lesson.new.read_released_points(lesson.login("zofia", node), lesson.room.course)
-    lesson.work[assignment] = work._replace(points=1900)
+async def check_window_must_be_reopened(apps: LessonApps, login: UserLogin, course_id: int) -> None:
+    with pytest.raises((AssertionError, NodeRequestError), match="Close the app and open it again"):
+        await apps.browse(login, course_id)
 
 
 async def assert_tables_match_log(node: DemoNode) -> None:
@@ -274,7 +263,8 @@ async def test_school_is_updated_one_computer_at_a_time_during_a_lesson(
         async with writes.running(interval_s=1):
             await update(first)
             await elect_one_of((second, last), nodes)
-            await lesson.do_exercise(old, second, old, first)
+            await check_window_must_be_reopened(old, lesson.login("zofia", first), room.course)
+            await lesson.do_exercise(old, second, new, first)
             typed_in_old_app = await old.stop_typing(yusuf, submit=False)
             assert await new.start_typing(yusuf, exam, resume=True) == typed_in_old_app != ""
             await lesson.do_exercise(new, first, old, last)
@@ -284,14 +274,14 @@ async def test_school_is_updated_one_computer_at_a_time_during_a_lesson(
             await elect_one_of((last,), nodes)
             await lesson.do_exercise(old, last, new, second)
             await elect_one_of((first, second), nodes)
-            await lesson.do_exercise(old, second, old, last)
+            await lesson.do_exercise(new, second, old, last)
             await lesson.assert_nothing_is_lost(old, last)
             await wait_until_held_back_by(room.admin, last.name)
 
             await update(last)
             await lesson.wait_for_new_rules()
-            await lesson.do_exercise(new, first, old, last)
-            await check_old_app_grades_but_cannot_release(lesson, second)
+            await lesson.do_exercise(new, first, new, last)
+            await check_window_must_be_reopened(old, mia, room.course)
             await writes.wait_for_progress()
 
         essays = [await old.stop_typing(mia, submit=True), await new.stop_typing(yusuf, submit=True)]
@@ -305,20 +295,22 @@ async def test_school_is_updated_one_computer_at_a_time_during_a_lesson(
 
 
 @async_test
-async def test_new_app_works_with_an_old_node(old_school: OldSchool, tmp_path: Path) -> None:
+async def test_new_window_finishes_an_exam_on_an_old_node(old_school: OldSchool, tmp_path: Path) -> None:
     async with start_lesson(old_school, tmp_path) as lesson:
-        room, omar = lesson.room, lesson.room.instructor
-        first, _, last = room.school.nodes
-        await lesson.do_exercise(lesson.new, first, lesson.new, last)
-        await lesson.new.set_rubric(lesson.login("omar", first), room.course, room.assignment)
-        assert (await load_grading_list(omar, assignment=room.assignment)).rubric == SAMPLE_RUBRIC
-        await close_assignment(omar, assignment=room.assignment)
-        assert (await get_assignment(omar, room.assignment)).closed
-        mia = await sign_in(room.school, "mia")
-        thread = await threads.ask_instructor(mia, course=room.course, text="In pencil?")
-        await threads.post_reply(omar, question=thread.record_id, text="Yes.")
-        assert "In pencil?" in [indexed.entry.title for indexed in await build_index(mia)]
-        await lesson.assert_nothing_is_lost(lesson.old, last)
+        room, old, new = lesson.room, lesson.old, lesson.new
+        mia, omar = (lesson.login(name, room.school.nodes[0]) for name in ("mia", "omar"))
+        exam = await old.start_sitting(omar, room.course, mia)
+        await old.start_typing(mia, exam)
+        await old.stop_typing(mia, submit=False)
+
+        await new.start_typing(mia, exam, resume=True)
+        await check_window_must_be_reopened(new, mia, room.course)
+        essay = await new.stop_typing(mia, submit=True)
+
+        await asyncio.gather(*map(update, room.school.nodes))
+        (history,) = await load_attempt_histories(room.instructor, await load_quiz(room.instructor, exam))
+        assert history.submitted is not None
+        assert texts(history) == [essay]
 
 
 @pytest.mark.parametrize("is_left_behind", [False, True], ids=["holds the school back", "is left behind"])
@@ -416,7 +408,7 @@ async def test_gpu_host_answers_computers_of_the_other_release(old_school: OldSc
     async with start_lesson(old_school, tmp_path) as lesson:
         room, old, new = lesson.room, lesson.old, lesson.new
         updated, host, waiting = room.school.nodes
-        await machines.set_gpu_host(room.admin, machine=(await host.link.hello()).machine or 0, enabled=True)
+        await old.tag_gpu_host(lesson.login("ines", waiting), (await host.link.hello()).machine or 0)
         await old.publish_material(
             lesson.login("omar", waiting), room.course, resource("courses", "searching.pdf")
         )
@@ -431,4 +423,4 @@ async def test_gpu_host_answers_computers_of_the_other_release(old_school: OldSc
 
         await update(waiting)
         await lesson.wait_for_new_rules()
-        assert await old.ask_tutor(lesson.login("yusuf", waiting), room.course, host.name, question)
+        assert await new.ask_tutor(lesson.login("yusuf", waiting), room.course, host.name, question)

@@ -247,7 +247,7 @@ def test_cancelled_update_changes_nothing(folder: Path) -> None:
     ("name", "script", "message"),
     [
         *((name, "PRAGMA user_version=999", f"version {PREVIOUS} or later") for name in FILES),
-        *((name, "PRAGMA user_version=1", "update guide") for name in FILES),
+        *((name, "PRAGMA user_version=1", "unknown format") for name in FILES),
         ("ledger.db", "UPDATE school_settings SET rules_version = 99", f"version {PREVIOUS} or later"),
         ("ledger.db", "UPDATE raft_log SET payload = x'00' WHERE idx = 9", "damaged"),
         ("ledger.db", "DELETE FROM raft_log WHERE idx = 9", "damaged"),

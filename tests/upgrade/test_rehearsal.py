@@ -2,19 +2,22 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Iterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 from functools import partial
 
 import pytest
 
 from lms_desktop.client.audit.audit import fetch_page
-from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.connection.node_client import NodeClient
+from lms_desktop.client.connection.timeouts import UNATTENDED
+from lms_desktop.client.courses.course import get_assignment, list_courses
 from lms_desktop.client.errors import ClientError, CommandRejectedError, NodeRequestError, UpdateRequiredError
 from lms_desktop.client.machines.diagnostics import Health
 from lms_desktop.client.machines.updates import upgrade_rules_version
 from lms_desktop.client.quizzes.attempt import AttemptState, QuizAttempt, resume_attempt, start_attempt
 from lms_desktop.client.quizzes.collecting import load_attempt_histories
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.doctor.checks import run_checks
@@ -33,6 +36,7 @@ from tests.support.polling import eventually
 from tests.support.quizzes.exam_attempts import essay, texts
 from tests.support.quizzes.exams import open_exam, write_essay
 from tests.support.templates import Templates
+from tests.support.timeouts import WAIT_S
 from tests.upgrade import new_app
 from tests.upgrade.lab import (
     TOTAL,
@@ -56,6 +60,14 @@ SCHOOL = lab.classroom_template("rehearsal", ("A", "B", "C"), students=2, prepar
 def room(templates: Templates) -> Iterator[Classroom]:
     with lab.copy_classroom(templates, SCHOOL) as room:
         yield room
+
+
+@pytest.fixture
+def open_window(room: Classroom) -> Iterator[NodeClient]:
+    """The link of a window on the first computer, which stays on this release."""
+    with closing(NodeClient(room.school.nodes[0].data, UNATTENDED)) as link:
+        link.start()
+        yield link
 
 
 @asynccontextmanager
@@ -171,13 +183,17 @@ async def test_update_all_at_once_during_an_exam(room: Classroom, release: Relea
 
 
 @async_test
-async def test_rolling_update_during_an_exam(room: Classroom, release: Release) -> None:
-    """Mia stays in the old app on the last computer. Yusuf opens the new app once his is updated."""
+async def test_rolling_update_during_an_exam(
+    room: Classroom, release: Release, open_window: NodeClient
+) -> None:
+    """Mia stays in the old app. Yusuf opens the new app once his is updated."""
     nodes = room.school.nodes
     first, second, last = nodes
     exam = await open_exam(room.instructor, room.course, room.students)
     await wait_until_in_step(nodes)
-    mia = room.students[0]
+    mia = await signin.sign_in(
+        open_window, username="mia", passphrase=room.passphrase("mia"), user_data=first.user_data
+    )
     hers = await start_attempt(mia, exam.assignment)
     his = await start_attempt(await sign_in(room.school, "yusuf", first), exam.assignment)
 
@@ -193,7 +209,7 @@ async def test_rolling_update_during_an_exam(room: Classroom, release: Release) 
 
         await release.install(second)
         await writes.wait_for_progress()
-        await wait_until_held_back_by(mia, "C")
+        await wait_until_held_back_by(room.admin, "C")
         with pytest.raises(NodeRequestError, match="storage computers first"):
             await upgrade_rules_version(room.admin)
         codes = await release.call(new_app.send_without_asking, instructor_desk(room))
@@ -204,7 +220,9 @@ async def test_rolling_update_during_an_exam(room: Classroom, release: Release) 
         await wait_for_new_rules(room.admin)
         await writes.wait_for_progress()
 
-    await wait_for_submission(mia, item=await hers.submit())
+    await mia.wait_for_state(await hers.submit(), until=ItemState.DURABLE, timeout_s=WAIT_S)
+    with pytest.raises(NodeRequestError, match="Close the app and open it again"):
+        await list_courses(mia)
     await wait_until_in_step(nodes)
     histories = await load_attempt_histories(room.instructor, exam)
     assert sorted(map(texts, histories)) == sorted([[essay(hers)], [finished]])

@@ -1,6 +1,8 @@
 """The worker, its storage and the service worker, in Chromium."""
 
 import asyncio
+import shutil
+import sys
 from pathlib import Path
 
 import pytest
@@ -10,11 +12,13 @@ from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.client.home_access.settings import save_access_settings
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.gateway.site import export_site
+from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.school.home_access.settings import AccessSettings
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from tests.e2e.lab import Classroom, new_assignment
 from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.async_tests import async_test
+from tests.support.grades.gradebook import edit
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 from tests.web.chromium import open_phone, wait_for_status, wait_until_cached
@@ -67,6 +71,63 @@ async def test_a_phone_survives_outages_and_explains_cleared_storage(
         assert "pair it again" in (await wait_for_status(page, "unpaired"))["hint"]
         await page.goto((await offer_pairing(classroom.students[0], label="Phone")).url)
         await wait_for_status(page, "online")
+
+
+class UpdatedGateway(GatewayProcess):
+    """A gateway that names another release in its handshake."""
+
+    @property
+    def command(self) -> list[str]:
+        script = (
+            "from lms_desktop.gateway import hub; hub.__version__ = '9.9.9'\n"
+            "from lms_desktop.cli.main import main; main()"
+        )
+        return [sys.executable, "-c", script, "gateway", *self._options, "--port", str(self.port)]
+
+
+@pytest.mark.real_subprocesses
+@async_test
+async def test_an_outdated_page_reloads_itself_and_keeps_unsent_work(
+    classroom: Classroom, gateway: GatewayProcess, site: Path, tmp_path: Path
+) -> None:
+    await enable_gateway(classroom.admin, gateway.url)
+    student = classroom.students[0]
+    typed = await new_assignment(classroom)
+    await edit(classroom, typed, submission_type=SubmissionType.TEXT)
+    next_site = Path(shutil.copytree(site, tmp_path / "site", ignore=shutil.ignore_patterns("service-*.gz")))
+    with (next_site / "service-worker.js").open("a") as worker:
+        worker.write("// the next release\n")
+    updated = UpdatedGateway(classroom.school.nodes[0].data, next_site)
+    updated.port = gateway.port
+
+    async with open_phone(tmp_path / "profile") as phone:
+        page = await phone.new_page()
+        await page.goto((await offer_pairing(student, label="Phone")).url)
+        await wait_for_status(page, "online")
+        await wait_until_cached(page)
+        await page.goto(f"{gateway.url}/#/assignment/{typed}")
+        await page.reload()  # now the service worker controls it
+        await expect(page.get_by_role("textbox").first).to_be_editable()
+        await wait_for_status(page, "online")
+        gateway.kill()
+        await wait_for_status(page, "offline")
+        await page.get_by_role("textbox").first.fill("Half an answer")
+        await submit(page, classroom.assignment, "essay.txt", "Light")
+
+        async with page.expect_event("load"):
+            updated.start()
+        try:
+            assert "out of date" in (await wait_for_status(page, "outdated"))["message"]
+        finally:
+            updated.kill()
+
+        gateway.start()
+        await wait_for_status(page, "online")
+        await expect(page.get_by_role("textbox").first).to_have_value("Half an answer")
+        arguments = classroom.assignment, student.person.number, ()
+        (version,) = await eventually(lambda: student.query(list_submission_versions, *arguments))
+        work = await open_own_submission(student, version=version)
+        assert await work.read(work.files[0]) == b"Light"
 
 
 async def install_update(page: Page) -> bool:

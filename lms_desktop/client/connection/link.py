@@ -16,7 +16,7 @@ from lms_desktop.client.connection.timeouts import ClientTimeouts
 from lms_desktop.client.connection.transfers import ActiveDownloads
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.i18n import _
-from lms_desktop.protocol import local
+from lms_desktop.protocol import local, other_release
 from lms_desktop.protocol.local import (
     ALL_CHANGE_FLAGS,
     PROTOCOLS,
@@ -36,11 +36,10 @@ from lms_desktop.protocol.rpc import (
     decode_response,
 )
 from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
-from lms_desktop.wire import RULES_VERSION, WireError, decode
+from lms_desktop.wire import WireError, decode
 
 MAX_CALLS_IN_FLIGHT = 256
 MAX_QUERY_ATTEMPTS = 5
-HELLO = Hello(__version__, *PROTOCOLS)
 
 log = logging.getLogger(__name__)
 
@@ -100,6 +99,7 @@ class Link(ABC):
 
     def __init__(self, timeouts: ClientTimeouts) -> None:
         self.timeouts = timeouts
+        self.handshake = Hello(__version__, *PROTOCOLS)
         self.node: NodeInfo | None = None
         self.downloads = ActiveDownloads()
         self._subscribers: list[Subscriber] = []
@@ -148,8 +148,7 @@ class Link(ABC):
                 try:
                     rows += page.decode_rows(QUERIES[name].row)
                 except WireError as error:
-                    is_newer = self.node is not None and self.node.rules_version > RULES_VERSION
-                    raise (_newer_content_error() if is_newer else _bad_reply_error(name)) from error
+                    raise self._unreadable_rows_error(name) from error
                 if page.cursor is None:
                     return rows
                 page = await self.call(local.FetchRows(page.cursor))
@@ -157,8 +156,16 @@ class Link(ABC):
 
     async def hello(self, *, timeout_s: float | None = None) -> NodeInfo:
         """Refresh and return `node`, which changes when the machine creates or joins a school."""
-        self.node = await self.call(HELLO, timeout_s=timeout_s)
+        self.node = await self.call(self.handshake, timeout_s=timeout_s)
         return self.node
+
+    @property
+    def has_other_release(self) -> bool:
+        """Whether the node runs another release than this program, as it does after an update."""
+        return self.node is not None and self.node.version != self.handshake.version
+
+    def _unreadable_rows_error(self, query_name: str) -> NodeRequestError:
+        return other_release_error() if self.has_other_release else _bad_reply_error(query_name)
 
     def _dispatch_event(self, payload: msgspec.Raw) -> None:
         try:
@@ -201,21 +208,16 @@ def busy_error() -> NodeRequestError:
     )
 
 
-def _newer_content_error() -> NodeRequestError:
-    return NodeRequestError(
-        "bad_reply",
-        _("LMS Desktop has been updated."),
-        hint=_("Close the app and open it again to see this."),
-    )
+def other_release_error() -> NodeRequestError:
+    return NodeRequestError(other_release.ERROR_CODE, other_release.refusal_message())
 
 
 def _bad_reply_error(request_name: str) -> NodeRequestError:
     return NodeRequestError(
         "bad_reply",
-        _("Update LMS Desktop to open this."),
-        hint=_("If it has just been updated, close it and open it again ({request}).").format(
-            request=request_name
-        ),
+        _("The background service sent a reply that cannot be read."),
+        location=request_name,
+        hint=_("Close the app and open it again. If this message stays, tell IT."),
     )
 
 

@@ -1,6 +1,5 @@
 """The progress of a software update across the school's machines."""
 
-from collections.abc import Iterable
 from dataclasses import dataclass
 
 from lms_desktop.client.errors import NodeRequestError
@@ -8,8 +7,6 @@ from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.machines.lifecycle import RulesUpgrade, get_school
 from lms_desktop.school.machines.machines import RulesSupportRow, list_rules_support
-
-MAX_NAMES = 12
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,14 +37,6 @@ class UpdateProgress:
         return self.rules_version < self.newest and not any(row.storage_node for row in self.holding_back)
 
 
-def format_names(rows: Iterable[RulesSupportRow]) -> str:
-    """List the first `MAX_NAMES` machines and guest rooms for a message."""
-    names = [
-        _("the disk image for “{label}”").format(label=row.name) if row.is_room else row.name for row in rows
-    ]
-    return ", ".join(names if len(names) <= MAX_NAMES else [*names[:MAX_NAMES], f"+{len(names) - MAX_NAMES}"])
-
-
 async def load_update_progress(session: Session) -> UpdateProgress:
     """Read the progress from the ledger, so it includes machines that are off."""
     (school,) = await session.query(get_school)
@@ -56,10 +45,10 @@ async def load_update_progress(session: Session) -> UpdateProgress:
 
 
 async def upgrade_rules_version(session: Session) -> WriteResult:
-    """Activate the next rules version now. Machines that lack it stop syncing until they are updated.
+    """Activate the newest rules that all storage nodes support. Other machines stop syncing until updated.
 
     Raises:
-        NodeRequestError: A storage node lacks it.
+        NodeRequestError: A storage node lacks the next version.
         CommandRejectedError: The user is not an administrator.
     """
     progress = await load_update_progress(session)
@@ -69,4 +58,8 @@ async def upgrade_rules_version(session: Session) -> WriteResult:
             _("There are no new features that all storage computers support."),
             hint=_("Update LMS Desktop on the storage computers first."),
         )
-    return await session.send(RulesUpgrade(progress.rules_version + 1), label=_("New features enabled"))
+    target = min((row.rules for row in progress.support if row.storage_node), default=progress.newest)
+    label = _("New features enabled")
+    for version in range(progress.rules_version + 1, target):  # The ledger takes one step at a time.
+        await session.send(RulesUpgrade(version), label=label)
+    return await session.send(RulesUpgrade(target), label=label)

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from lms_desktop.node.errors import unpublished_data_error
-from lms_desktop.node.machine.identity import has_unpublished_key
+from lms_desktop.node.errors import unknown_format_error
+from lms_desktop.node.machine.identity import has_unknown_key_format
 from lms_desktop.node.machine.unfrozen_volume import require_volume_of
 
 
@@ -11,16 +11,16 @@ def require_usable_folder(data_dir: Path) -> None:
     """Check a data folder's volume and format. The folder need not exist.
 
     Raises:
-        NodeError: See `require_volume_of` and `reject_unpublished_folder`.
+        NodeError: See `require_volume_of` and `reject_unknown_format`.
     """
     require_volume_of(data_dir)
-    reject_unpublished_folder(data_dir)
+    reject_unknown_format(data_dir)
 
 
-def reject_unpublished_folder(data_dir: Path) -> None:
-    """Raise `DataVersionError` if a version before 0.4.0 set up the folder.
+def reject_unknown_format(data_dir: Path) -> None:
+    """Raise `DataVersionError` if the folder has a format that this release does not know.
 
     This opens no database, because even a reader changes SQLite's shared-memory file.
     """
-    if has_unpublished_key(data_dir):
-        raise unpublished_data_error(data_dir)
+    if has_unknown_key_format(data_dir):
+        raise unknown_format_error(data_dir)

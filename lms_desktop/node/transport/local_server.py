@@ -3,7 +3,7 @@
 It is a CURVE ROUTER on 127.0.0.1 that accepts any client key. Connecting grants no privileges: reads return
 only what every machine stores, and writes must be signed by a user. The app pins the node's key from
 `link.json`, which only the node's account can write. A client with an unknown protocol version receives
-`UnsupportedVersion`.
+`UnsupportedVersion`, and one of another release is limited by `protocol.other_release`.
 """
 
 import asyncio
@@ -18,11 +18,13 @@ from typing import Any, Final
 
 import zmq
 
+from lms_desktop import __version__
 from lms_desktop.errors import as_text, translatable
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.authenticator import LOCAL_DOMAIN
 from lms_desktop.node.transport.sockets import NOBLOCK, SNDMORE, ConnectionLimits, Context, RouterSocket
+from lms_desktop.protocol import other_release
 from lms_desktop.protocol.local import (
     MAX_REPLIES_PER_FRAME,
     MAX_REPLY_BYTES,
@@ -30,6 +32,7 @@ from lms_desktop.protocol.local import (
     VERSION,
     AdminRequest,
     Event,
+    Hello,
     MalformedFrame,
     Resync,
     Subscribe,
@@ -55,6 +58,7 @@ LINK_FILE: Final = "link.json"
 HIGH_WATER_MARK = 2_000
 MAX_QUEUED_REPLIES = 4_000
 MAX_CONCURRENT_REQUESTS: Final = 1_024
+MAX_OTHER_RELEASE_CLIENTS: Final = 1_024
 FLUSH_RETRY_S: Final = 0.02
 RESYNC: Final = encode_reply(0, Resync())
 _log = logging.getLogger(__name__)
@@ -72,6 +76,8 @@ class LocalServer:
         self._handlers = HandlerRegistry()
         self._admin_handlers = HandlerRegistry()
         self._subscribers: dict[bytes, None] = {}
+        self._other_releases: dict[bytes, None] = {}
+        """The clients whose handshake named another release, oldest first."""
         self._queues: dict[bytes, _ReplyQueue] = {}
         self._tasks: set[asyncio.Future[Any]] = set()
         self._flush_scheduled = False
@@ -119,12 +125,17 @@ class LocalServer:
         if self._subscribers:
             encoded = encode_reply(0, event)
             for route in list(self._subscribers):
-                self._send(route, encoded, is_event=True)
+                if route in self._other_releases:
+                    portable = encode_reply(0, other_release.without_added_alarms(event))
+                    self._send(route, portable, is_event=True)
+                else:
+                    self._send(route, encoded, is_event=True)
 
     async def rebind(self) -> None:
         """Drop all connections and queued replies. Apps reconnect and retry automatically."""
         self._sender = b""
         self._subscribers.clear()
+        self._other_releases.clear()
         self._queues.clear()
         await self._listener.rebind()
 
@@ -158,8 +169,14 @@ class LocalServer:
             self.dropped["malformed"] += 1
             self._send(route, encode_reply(0, MalformedFrame(str(error))))
             return
+        if route in self._other_releases and not other_release.is_portable(call.request):
+            refusal = other_release.refusal_message()
+            self._send(route, encode_error_reply(call.number, other_release.ERROR_CODE, refusal))
+            return
         try:
             request, handler = self._handlers.parse(call.request)
+            if isinstance(request, Hello) and request.version != __version__:
+                self._note_other_release(route)
             if isinstance(request, Subscribe):
                 self._subscribers[route] = None
             response = handler(request)
@@ -178,6 +195,11 @@ class LocalServer:
             message = translatable("The background service is busy. Try again in a moment.")
             self._send(route, encode_error_reply(call.number, "busy", message))
 
+    def _note_other_release(self, route: bytes) -> None:
+        self._other_releases[route] = None
+        if len(self._other_releases) > MAX_OTHER_RELEASE_CLIENTS:  # ZeroMQ does not report who has left.
+            del self._other_releases[next(iter(self._other_releases))]
+
     def _on_handler_done(self, route: bytes, call_id: int, task: asyncio.Future[Any]) -> None:
         self._tasks.discard(task)
         if task.cancelled():
@@ -189,6 +211,8 @@ class LocalServer:
             self._reply_with_error(route, call_id, error)
 
     def _reply(self, route: bytes, call_id: int, response: object) -> None:
+        if route in self._other_releases:
+            response = other_release.without_added_alarms(response)
         encoded = encode_reply(call_id, response)
         if len(encoded) > MAX_REPLY_BYTES:
             message = translatable("The response is too large. Request fewer items at a time.")
@@ -203,7 +227,7 @@ class LocalServer:
                 message = as_text(error)
             case UnknownRequestError():
                 code = "unknown_request"
-                message = translatable("{error} Update LMS Desktop on this computer.", error=error)
+                message = as_text(error)
             case InvalidDataError() | CommandError():
                 code = "malformed"
                 message = as_text(error)
@@ -264,6 +288,7 @@ class LocalServer:
 
     def _remove_client(self, route: bytes) -> None:
         self._subscribers.pop(route, None)
+        self._other_releases.pop(route, None)
         self._queues.pop(route, None)
 
 

@@ -7,11 +7,12 @@ from collections.abc import Sequence
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QSizePolicy, QTabWidget, QWidget
 
+from lms_desktop.client.connection.rules_gate import format_names
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_size, format_time_ago, now_ms
 from lms_desktop.client.machines import machines as api
 from lms_desktop.client.machines.lab_health import LabArea, assess_lab, observe_lab
-from lms_desktop.client.machines.updates import UpdateProgress, format_names, upgrade_rules_version
+from lms_desktop.client.machines.updates import UpdateProgress, upgrade_rules_version
 from lms_desktop.client.session import Role
 from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext, pgettext

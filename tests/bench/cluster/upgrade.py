@@ -17,6 +17,7 @@ from pathlib import Path
 
 from lms_desktop.demo.nodes import DemoNode
 from tests.e2e.lab import temporary_classroom
+from tests.upgrade.any_release import links_follow_releases
 from tests.upgrade.lab import Writes, add_computer, wait_until_in_step
 from tests.upgrade.next_release import Release
 
@@ -27,7 +28,8 @@ ROUNDS = 3
 
 def measure(quick: bool) -> Mapping[str, float]:
     """Return the pauses, their ratio, and the numbers of acknowledged and lost writes."""
-    return asyncio.run(_measure(1 if quick else ROUNDS))
+    with links_follow_releases():
+        return asyncio.run(_measure(1 if quick else ROUNDS))
 
 
 async def _measure(rounds: int) -> Mapping[str, float]:

@@ -13,6 +13,7 @@ import psutil
 import pytest
 import zmq
 
+from lms_desktop import __version__
 from lms_desktop.client.connection import node_client as link_module
 from lms_desktop.client.connection.link import ConnectionChanged, Event
 from lms_desktop.client.connection.node_client import NodeClient
@@ -67,7 +68,7 @@ async def test_calls_events_and_errors(tmp_path: Path) -> None:
         await link.hello(timeout_s=TIMEOUT_S)
         assert await link.call(Echo(b"three")) == b"three"
         assert await link.call(Echo(bytes(1_500_000))) == bytes(1_500_000)
-        assert (await link.hello()).version == "9.9"
+        assert (await link.hello()).version == __version__
         with pytest.raises(NodeRequestError, match="no space") as caught:
             await link.call(Reject())
         assert caught.value.code == "no_space"
@@ -239,9 +240,8 @@ async def test_incompatible_protocol_is_reported_with_a_remedy(tmp_path: Path) -
     (tmp_path / "link.json").write_text(json.dumps(address))
 
     async with connect(tmp_path) as (link, _):
-        with pytest.raises(IncompatibleNodeError, match="app is out of date") as caught:
+        with pytest.raises(IncompatibleNodeError, match="Close the app and open it again"):
             await link.call(Echo(), timeout_s=TIMEOUT_S)
-        assert "Update the app" in caught.value.hint
 
 
 @async_test

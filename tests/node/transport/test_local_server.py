@@ -8,20 +8,33 @@ from collections.abc import Callable, Coroutine
 from pathlib import Path
 from random import Random
 from typing import Any
+from unittest.mock import patch
 
 import msgpack
 import pytest
+from msgspec import Raw
 
+from lms_desktop import wire
 from lms_desktop.node.errors import DiskFullError, RequestRejectedError
 from lms_desktop.node.transport import local_server
+from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import (
     MAX_REPLIES_PER_FRAME,
     MAX_REPLY_BYTES,
+    PROTOCOLS,
     VERSION,
+    ActiveAlarm,
     Changed,
     Event,
+    GetStatus,
+    Hello,
     MalformedFrame,
+    NodeInfo,
+    NodeStatus,
     Resync,
+    RowsPage,
+    RunQuery,
+    StatusChanged,
     StopNode,
     Subscribe,
     UnsupportedVersion,
@@ -260,3 +273,35 @@ async def test_server_key_must_match_pinned_key(tmp_path: Path) -> None:
             async with asyncio.timeout(0.5):
                 await impostor.receive()
         impostor.close()
+
+
+@async_test
+async def test_a_window_of_another_release_may_send_only_portable_requests(tmp_path: Path) -> None:
+    async with serving(tmp_path) as (server, app):
+        server.register(Hello, lambda _: NodeInfo(2, "", None, None, "", None, None, 1, b""))
+        server.register(RunQuery, lambda _: RowsPage(1, Raw(encode(())), None))
+        server.register(Echo, echo)
+        assert await app.request(Echo("before")) == "before"
+
+        await app.request(Hello("9.9.9", *PROTOCOLS))
+        assert (await app.request(RunQuery("list_attempts", Raw(encode((1, 2)))))).applied == 1
+        for request in (Echo("after"), Slow(), RunQuery("list_courses", Raw(encode((1,))))):
+            error = await app.expect_error(request)
+            assert error.code == "other_release"
+            assert "Close the app and open it again" in str(error.message)
+
+
+@async_test
+async def test_a_window_of_another_release_gets_no_alarm_that_it_may_not_know(tmp_path: Path) -> None:
+    old, added = ActiveAlarm(Alarm.OUTDATED, ()), ActiveAlarm(Alarm.HALTED, ())
+    status = NodeStatus("leader", 1, 1, 1, 1, b"", b"", 0, True, (old, added))
+    async with serving(tmp_path) as (server, app):
+        server.register(Hello, lambda _: NodeInfo(2, "", None, None, "", None, None, 1, b""))
+        server.register(GetStatus, lambda _: status)
+        await app.request(Subscribe())
+        with patch.dict(wire._VALUE_VERSIONS, {Alarm: {"HALTED": 2}}):
+            assert (await app.request(GetStatus())).alarms == (old, added)
+            await app.request(Hello("9.9.9", *PROTOCOLS))
+            assert (await app.request(GetStatus())).alarms == (old,)
+            server.publish(StatusChanged(status))
+            assert (await app.receive_event()).status.alarms == (old,)

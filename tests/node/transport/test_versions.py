@@ -12,7 +12,6 @@ from lms_desktop.node.transport.peer_transport import (
     describe_version_mismatch,
 )
 from lms_desktop.protocol.consensus import TimeoutNow
-from lms_desktop.protocol.peers import PROTOCOLS
 from lms_desktop.protocol.rpc import Request
 from tests.node.endpoints import Endpoint, connect_all
 from tests.support.async_tests import async_test
@@ -116,7 +115,3 @@ def test_update_clears_version_mismatch() -> None:
     protocols.record_peer_range(4, (1, 3))
     assert protocols.version_for(4) == 1
     assert not protocols.incompatible
-
-
-def test_the_refusal_of_an_unpublished_peer_names_the_guide() -> None:
-    assert "update guide" in describe_version_mismatch(2, (1, 2), PROTOCOLS)

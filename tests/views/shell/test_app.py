@@ -259,10 +259,12 @@ def test_slow_failure_of_an_update_is_not_retried(run: Runner, link: NodeClient,
     node.find_or_start()
     run.until(lambda: reasons)
     node.stop()
-    assert "update guide" in reasons[0]
+    assert "unknown format" in reasons[0]
 
 
-@pytest.mark.parametrize(("version", "advice"), [(99, "Install version 7.1.0 or later"), (1, "update guide")])
+@pytest.mark.parametrize(
+    ("version", "advice"), [(99, "Install version 7.1.0 or later"), (1, "unknown format")]
+)
 def test_user_folder_of_another_release_is_refused_untouched(
     tmp_path: Path, monkeypatch, version: int, advice: str
 ) -> None:

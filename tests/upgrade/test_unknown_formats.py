@@ -1,4 +1,4 @@
-"""Every entry point refuses a data folder of the versions before 0.4.0, and leaves it as it is."""
+"""Every entry point refuses a data folder in an unknown format, and leaves it as it is."""
 
 import json
 import shutil
@@ -6,25 +6,24 @@ import sqlite3
 import subprocess
 from contextlib import closing
 from pathlib import Path
-from unittest.mock import patch
 
 import pytest
 
 from lms_desktop.node.errors import DataVersionError
-from lms_desktop.node.machine.identity import FORMAT_MARKER, KEY_FILE, has_unpublished_key, start_boot
+from lms_desktop.node.machine.identity import KEY_FILE
 from lms_desktop.node.membership.frozen import find_member_provisioning
 from lms_desktop.system.subprocesses import subprocess_command
 from tests.support.timeouts import WAIT_S
 
-ADVICE = "update guide"
+ADVICE = "unknown format"
 
 
-@pytest.fixture
-def old(tmp_path: Path) -> Path:
+@pytest.fixture(params=[1, 3], ids=["older", "newer"])
+def old(tmp_path: Path, request: pytest.FixtureRequest) -> Path:
     """The folder after a power cut, when the whole ledger was still in its write-ahead log."""
     running = tmp_path / "running"
     running.mkdir()
-    (running / KEY_FILE).write_text(json.dumps({"version": 1}))
+    (running / KEY_FILE).write_text(json.dumps({"version": request.param}))
     with closing(sqlite3.connect(running / "ledger.db")) as db:
         db.executescript("PRAGMA journal_mode=WAL; CREATE TABLE raft_log (idx); PRAGMA user_version=2")
         return Path(shutil.copytree(running, tmp_path / "old", ignore=shutil.ignore_patterns("*-shm")))
@@ -41,12 +40,10 @@ def contents(folder: Path) -> dict[Path, bytes | None]:
         "node --reset-identity --discard-work",
         "admin backup .",
         "admin repair",
-        "calendar show",
-        "gateway --site . --port 0",
         "doctor",
     ],
 )
-def test_command_names_the_guide_and_changes_nothing(
+def test_command_says_so_and_changes_nothing(
     old: Path, command: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("LMS_DESKTOP_USER_DATA", str(old.with_name("user")))
@@ -62,17 +59,3 @@ def test_command_names_the_guide_and_changes_nothing(
 def test_frozen_computer_refuses_old_data_in_its_disk_image(old: Path, tmp_path: Path) -> None:
     with pytest.raises(DataVersionError, match=ADVICE):
         find_member_provisioning(tmp_path, old, None)
-
-
-def test_account_that_cannot_read_the_key_tells_the_formats_apart(old: Path, tmp_path: Path) -> None:
-    start_boot(tmp_path)
-    with patch.object(Path, "read_bytes", side_effect=PermissionError):
-        assert has_unpublished_key(old)
-        assert not has_unpublished_key(tmp_path)
-        assert not has_unpublished_key(tmp_path / "inaccessible")
-
-
-def test_lost_marker_does_not_make_a_folder_old(tmp_path: Path) -> None:
-    start_boot(tmp_path)
-    (tmp_path / FORMAT_MARKER).unlink()
-    assert not has_unpublished_key(tmp_path)

@@ -1,0 +1,111 @@
+"""One laptop that stays switched off keeps a school on an earlier rules version."""
+
+import asyncio
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from unittest.mock import patch
+
+import pytest
+
+from lms_desktop import wire
+from lms_desktop.client.courses import announcements, extensions
+from lms_desktop.client.errors import FeatureUnavailableError
+from lms_desktop.client.machines.updates import load_update_progress, upgrade_rules_version
+from lms_desktop.client.overview.inbox import load_inbox
+from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.client.submissions.unread_assignments import mark_assignment_seen
+from lms_desktop.demo.school import DemoSchool, wait_for_voters
+from lms_desktop.school.courses.announcements import Announcement
+from lms_desktop.school.courses.assignments import AssignmentSeen
+from tests.e2e.lab import HOUR_MS, Classroom, create_classroom, new_assignment, submit_file
+from tests.e2e.laptop import Laptop, create_laptop_node, join_laptop
+from tests.node.launcher import node_command
+from tests.support.async_tests import async_test
+from tests.support.grades.gradebook import paste, percents, release
+from tests.support.polling import eventually
+from tests.support.quizzes.scheduled_quizzes import SLOT, write_quiz
+from tests.upgrade.lab import wait_until_held_back_by
+
+
+async def update_all_but_the_laptop(laptop: Laptop) -> None:
+    room = laptop.classroom
+    await laptop.catch_up()
+    laptop.node.stop()
+    (storage,) = room.school.nodes
+    storage.stop()
+    storage.command = node_command()
+    await storage.restart()
+    await wait_for_voters((storage,))
+    await wait_until_held_back_by(room.admin, laptop.node.name)
+
+
+@pytest.fixture
+def room(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Classroom]:
+    """A school that its laptop keeps on the rules version that is the test's parameter."""
+    with closing(DemoSchool(tmp_path, ("A",), command=node_command(rules_version=request.param))) as school:
+        with patch.object(wire, "RULES_VERSION", request.param):
+            room = asyncio.run(create_classroom(school))
+        with closing(create_laptop_node(school)) as node:
+            asyncio.run(join_laptop(node, school, room.admin))
+            asyncio.run(update_all_but_the_laptop(Laptop(room, node)))
+            yield room
+
+
+async def read_everything(room: Classroom) -> None:
+    student = room.students[0]
+    details = await load_assignment_details(student, assignment=room.assignment)
+    await mark_assignment_seen(student, details.deadline.status)
+    await announcements.publish(room.instructor, course=room.course, content=Announcement("Trip", "Friday."))
+    for row in await announcements.list_announcements(student, room.course):
+        await announcements.mark_seen(student, row)
+
+
+async def submit_and_grade(room: Classroom) -> None:
+    essay = room.school.folder / "essay.txt"
+    essay.write_text("An essay.")
+    await submit_file(room.students[0], room.assignment, essay)
+    await paste(room, "18")
+    await release(room, room.assignment)
+    assert await percents(room) == [9000]
+
+
+async def schedule_quiz(room: Classroom) -> None:
+    bank, draft = await write_quiz(room)
+    await publish_quiz_draft(bank, SLOT, draft, publish_at=await bank.session.now_ms() + HOUR_MS)
+
+
+async def close_assignment(room: Classroom) -> None:
+    await extensions.close_assignment(room.instructor, assignment=await new_assignment(room))
+
+
+@pytest.mark.parametrize("room", [wire.RULES_VERSION - 1], indirect=True)
+@async_test
+async def test_a_lesson_needs_nothing_of_the_newest_version(room: Classroom) -> None:
+    await read_everything(room)
+
+    async def is_quiet() -> bool:
+        return not await load_inbox(room.students[0])
+
+    await eventually(is_quiet)
+    for action in (submit_and_grade, schedule_quiz, close_assignment):
+        await action(room)
+    assert (await load_update_progress(room.admin)).rules_version == wire.RULES_VERSION - 1
+
+
+@pytest.mark.parametrize("room", [1], indirect=True)
+@async_test
+async def test_a_newer_option_names_the_laptop_and_works_after_enable_now(room: Classroom) -> None:
+    student = room.students[0]
+    await read_everything(room)
+    assert AssignmentSeen.KIND not in [item.kind for item in await student.outbox()]
+    await submit_and_grade(room)
+    for action in (schedule_quiz, close_assignment):
+        with pytest.raises(FeatureUnavailableError, match=r"(?s)needs updating on: laptop\..*Enable now"):
+            await action(room)
+
+    await upgrade_rules_version(room.admin)
+    assert (await load_update_progress(room.admin)).rules_version == wire.RULES_VERSION
+    for action in (schedule_quiz, close_assignment):
+        await action(room)
