@@ -168,6 +168,15 @@ class QuizKey(Record):
             )
         return replace(self, items=(*self.items[:index], item, *self.items[index + 1 :]))
 
+    def corrected_from_bank(self, question_id: int, item: QuizItem) -> Self | None:
+        """Like `corrected`, for the bank's version of a question. Return None if it asks something else."""
+        if question_id not in self.sources:
+            return None
+        index = self.sources.index(question_id)
+        old = self.items[index]
+        arranged = _asked_like(replace(item, points=old.points), old, self.settings.shuffle_options)
+        return None if arranged is None else self.corrected(index, arranged)
+
     def arranged_like(self, earlier: "QuizKey") -> Self | None:
         """Give the questions and options the indexes that they have in an earlier build of the quiz.
 

@@ -241,6 +241,7 @@ def test_students_can_neither_read_nor_change_the_bank(school, run, bank: ItemBa
 
 def test_edits_merge_and_superseded_batches_are_deleted(run, bank: ItemBank) -> None:
     first, second, *rest = bank.questions
+    original = bank.items[second]
     run(ItemBank(bank.session, bank.course).change({first: None}))
     for kind in ("essay", "numeric", "blanks"):
         run(bank.change({second: ITEMS[kind]}))
@@ -248,6 +249,10 @@ def test_edits_merge_and_superseded_batches_are_deleted(run, bank: ItemBank) -> 
     run(bank.change(dict.fromkeys(rest)))
     run(bank.change({second: ITEMS["essay"]}))
     assert run(stored_items(bank.session, bank.course)) == {second: ITEMS["essay"]}
+    run(bank.load())
+    assert [item for _question, item in bank.earlier_versions] == [original]
+    for name in ("Restored", "Renamed"):  # The deletions go once the questions' first batch has gone.
+        run(bank.change({second: replace(original, name=name)}))
     assert len(run(load_records(bank.session, BankBatch, course=bank.course))) == 1
 
 

@@ -17,6 +17,7 @@ from lms_desktop.client.errors import ClientError, InvalidInputError, as_update_
 from lms_desktop.client.records import delete_records, load_records, read_blob, save_record, upload_blob
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _, format_integer
+from lms_desktop.import_export.questions.conversion import content_key
 from lms_desktop.locales import NO_LOCALE
 from lms_desktop.school.courses.courses import get_course
 from lms_desktop.school.quizzes.bank import MAX_INLINE_BYTES, BankBatch, BankRevision, BankRevisions
@@ -81,7 +82,7 @@ class ItemBank:
 
     @property
     def earlier_versions(self) -> list[tuple[int, QuizItem]]:
-        """The (ID, content) of edited questions as they were before, if the batches still hold them."""
+        """The (ID, content) of edited questions as they were first added, and possibly since."""
         return [
             (old.question, old.item)
             for batch in self._batches.values()
@@ -186,20 +187,25 @@ class ItemBank:
         """Delete the stored batches in which every revision has been replaced by a newer one.
 
         A revision that deletes a question is kept for as long as an older revision of that question exists.
+        So is the first revision of an edited question, by which a repeated import recognises it.
         """
         if self.waiting:
             return  # The newer revision may yet be rejected.
         versions = Counter(
             revision.question for batch in self._batches.values() for revision in batch.revisions
         )
-        rows = [
-            batch.row
-            for batch in self._batches.values()
-            if not any(
-                self._latest[revision.question] is revision
-                and (revision.item or versions[revision.question] > 1)
-                for revision in batch.revisions
-            )
-        ]
+        revisions = (revision for batch in self._batches.values() for revision in batch.revisions)
+        newest_first = sorted(revisions, key=lambda revision: revision.version, reverse=True)
+        originals = {revision.question: revision for revision in newest_first}
+
+        def is_needed(revision: BankRevision) -> bool:
+            latest = self._latest[revision.question]
+            if revision is latest:
+                return revision.item is not None or versions[revision.question] > 1
+            if revision is not originals[revision.question] or revision.item is None or latest.item is None:
+                return False
+            return content_key(revision.item) != content_key(latest.item)
+
+        rows = [batch.row for batch in self._batches.values() if not any(map(is_needed, batch.revisions))]
         if rows:
             await delete_records(self.session, rows)

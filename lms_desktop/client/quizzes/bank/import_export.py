@@ -25,11 +25,14 @@ async def read_question_file(
     path: Path,
     existing: Iterable[QuizItem],
     on_progress: Callable[[int], None] = lambda _count: None,
+    *,
+    edited: Iterable[QuizItem] = (),
 ) -> list[ConvertedItem]:
     """Convert a file without storing anything.
 
     Questions without a category get the file's name. Those that are in `existing` are listed as skipped, so
-    that a corrected file can be imported again.
+    that a corrected file can be imported again. So are those in `edited`, the earlier versions of the bank's
+    questions, so that the file does not bring back a key that was corrected in the bank.
 
     Raises:
         InvalidFileError: The file is unreadable or too large.
@@ -37,6 +40,7 @@ async def read_question_file(
     """
     reader = read_questions(await asyncio.to_thread(read_limited, path, MAX_IMPORT_BYTES))
     known = await asyncio.to_thread(frozenset, map(content_key, list(existing)))
+    outdated = await asyncio.to_thread(frozenset, map(content_key, list(edited)))
     results: list[ConvertedItem] = []
     with as_input_error():
         while step := await asyncio.to_thread(lambda: list(islice(reader, _STEP))):
@@ -44,6 +48,9 @@ async def read_question_file(
                 item = result.item
                 if item and content_key(item) in known:
                     result = result._replace(item=None, notes=(_("It is already in the bank."),))
+                elif item and content_key(item) in outdated:
+                    note = _("It is already in the bank, and has been edited there.")
+                    result = result._replace(item=None, notes=(note,))
                 elif item and not item.category:
                     result = result._replace(item=replace(item, category=path.stem.strip()))
                 results.append(result)

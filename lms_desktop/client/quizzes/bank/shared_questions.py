@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from lms_desktop.assessment.items import QuizItem
-from lms_desktop.assessment.quiz import QuizPlan, plan_questions
+from lms_desktop.assessment.quiz import QuizKey, QuizPlan, plan_questions
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.plan import PlanItem, load_plan
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
@@ -217,13 +217,22 @@ async def _read_questions(
     if quiz.quiz_draft and not (version.is_delivered or version.is_scheduled):
         questions = plan_questions(quiz.quiz_draft.content.plan, bank.items)
         return frozenset(questions), tuple(questions.values())
+    key = await load_stored_key(bank, quiz)
+    return (frozenset(), ()) if key is None else (frozenset(key.sources), key.items)
+
+
+async def load_stored_key(bank: ItemBank, quiz: PlanItem) -> QuizKey | None:
+    """Return a scheduled or published quiz's own copy of its questions, or None if that has been erased.
+
+    Raises `CannotDecryptError` or `NodeRequestError` if it is not available on this computer.
+    """
     if isinstance(quiz.draft, Draft):
         stored = await load_draft_questions(bank.session, quiz.draft)
     else:
         published = await load_quiz(bank.session, quiz.record)
         if published.manifest == ERASED_HASH:
-            return frozenset(), ()
+            return None
         stored = await load_staff_questions(bank.session, published)
     if stored is None or stored.answer_key is None:
         raise CannotDecryptError(_("The answer key is not available."))
-    return frozenset(stored.answer_key.sources), stored.answer_key.items
+    return stored.answer_key

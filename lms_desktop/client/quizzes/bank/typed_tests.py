@@ -81,11 +81,13 @@ class AddedParts(NamedTuple):
     Attributes:
         ids: The ID of each part's question, whether it is new or was already in the bank.
         result: None if nothing was new.
+        edited_count: How many were already in the bank, but with answers or feedback that were edited there.
     """
 
     ids: list[int]
     new_count: int
     result: WriteResult | None
+    edited_count: int = 0
 
 
 async def add_parts(
@@ -108,12 +110,23 @@ async def add_parts(
     existing_keys = await asyncio.to_thread(_number_copies, existing.values())
     ids = dict(zip(existing_keys, existing, strict=True))
     keys = await asyncio.to_thread(_number_copies, items)
+    # The text may still have a key that was corrected in the bank. A reworded question is another one.
+    earlier = [
+        (question, old) for question, old in bank.earlier_versions if old.text == existing[question].text
+    ]
+    earlier_ids = await asyncio.to_thread(
+        lambda: {(content_key(old), 1): question for question, old in earlier}
+    )
+    corrected = {key: earlier_ids[key] for key in keys if key in earlier_ids and key not in ids}
+    taken = {ids[key] for key in keys if key in ids}
+    ids |= {key: question for key, question in corrected.items() if question not in taken}
+    edited_count = len(corrected.keys() & ids.keys())
     new = {key: item for key, item in zip(keys, items, strict=True) if key not in ids}
     result = None
     if new:
         added, result = await bank.add(list(new.values()))
         ids.update(zip(new, added, strict=True))
-    return AddedParts([ids[key] for key in keys], len(new), result)
+    return AddedParts([ids[key] for key in keys], len(new), result, edited_count)
 
 
 def _number_copies(items: Iterable[QuizItem]) -> list[tuple[bytes, int]]:

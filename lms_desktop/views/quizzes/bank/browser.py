@@ -15,6 +15,7 @@ from lms_desktop.client.quizzes.bank.bank import BankQuestion, ItemBank
 from lms_desktop.client.session import WriteResult
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.text.folding import fold_text
+from lms_desktop.views.quizzes.bank.quiz_updates import offer_quiz_updates
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
 from lms_desktop.views.quizzes.items.item_preview import ItemPreview
 from lms_desktop.views.screen.page import PageContext
@@ -198,6 +199,8 @@ def edit_question(parent: QWidget, context: PageContext, bank: ItemBank, row: Ba
                 hint=_("Save again to replace their version."),
             )
         notify_saved(context, await bank.change({row.question: item}), _("Question saved"))
+        if current is not None:
+            offer_quiz_updates(context, bank, row.question, current)
 
     dialog = ItemDialog(
         parent,

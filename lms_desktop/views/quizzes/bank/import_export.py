@@ -63,7 +63,8 @@ class QuestionImportDialog(_QuestionFileDialog):
         self.tasks.start(self._read(path), on_error=self.show_error)
 
     async def _read(self, path: Path) -> None:
-        rows = await read_question_file(path, self._bank.items.values(), self.show_progress)
+        edited = [item for _question, item in self._bank.earlier_versions]
+        rows = await read_question_file(path, self._bank.items.values(), self.show_progress, edited=edited)
         self._items = [row.item for row in rows if row.item]
         summary = _("To import: {questions} ({changed} changed). Skipped: {skipped}.").format(
             questions=format_question_count(len(self._items)),

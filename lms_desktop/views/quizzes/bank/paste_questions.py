@@ -224,4 +224,7 @@ class PasteQuestionsDialog(Dialog):
         else:
             message = _("Imported: {questions}").format(questions=format_question_count(added.new_count))
             notify_saved(self._context, added.result, message)
+        if added.edited_count:
+            text = _("Questions that were corrected in the bank keep the bank's answers: {count}.")
+            self.messages.warning(text.format(count=added.edited_count))
         self._on_added(added.ids)

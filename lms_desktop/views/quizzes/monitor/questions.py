@@ -22,6 +22,7 @@ from lms_desktop.client.quizzes.proctoring import withdraw_question
 from lms_desktop.client.quizzes.publishing import replace_answer_key
 from lms_desktop.i18n import _, pgettext
 from lms_desktop.views.corrections import offering_corrections
+from lms_desktop.views.quizzes.bank.quiz_updates import offer_quiz_updates
 from lms_desktop.views.quizzes.items.answer_widget import captioned
 from lms_desktop.views.quizzes.items.body_editor import FlagInput
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
@@ -245,6 +246,7 @@ class ItemAnalysisTab(QWidget):
                 page.refresh()
                 if source is not None and also_bank.isChecked():
                     await bank.change({question: as_bank_item(item, source)})
+                    offer_quiz_updates(page.context, bank, question, source)
 
         editor = ItemDialog(
             page,
