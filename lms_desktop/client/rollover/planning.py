@@ -1,7 +1,8 @@
 """Plan a rollover: which class becomes which, who repeats or leaves, and who teaches which course.
 
-Each decision comes from the first of these that has one: the user's choices, the ledger, or last year's. A
-plan that is made without choices therefore continues an earlier rollover, and never undoes it.
+Each decision comes from the user's choices, or else from the ledger. A plan that is made without choices
+therefore continues an interrupted rollover, and never undoes it. An earlier year's moves are not reused,
+because they may have been meant for that year only.
 
 The new year's classes are identified by title, because they may not exist yet.
 """
@@ -96,7 +97,6 @@ class RolloverState:
     Attributes:
         accounts: By person ID, in name order.
         moves: The stored `RolloverChoices.classes`.
-        previous_moves: What each class became a year earlier, by its case-folded title.
         staffing: The stored `RolloverChoices.teachers`.
         promoted: The IDs of the students whom an earlier run has handled.
         successors: The IDs of the new year's courses, by the IDs of those that they succeed.
@@ -110,7 +110,6 @@ class RolloverState:
     accounts: Mapping[int, AccountRow]
     courses: Sequence[CourseRow]
     moves: Mapping[int, str]
-    previous_moves: Mapping[str, str]
     staffing: Mapping[int, tuple[int, ...]]
     promoted: Collection[int]
     successors: Mapping[int, int]
@@ -374,7 +373,6 @@ def _choose_target(state: RolloverState, choices: RolloverChoices, row: CohortRo
         choices.classes.get(row.cohort),
         find_target(row.title, choices.levels),
         state.moves.get(row.cohort),
-        state.previous_moves.get(row.title.casefold()),
     )
     # A class that is in none of the levels, such as a choir, keeps its students.
     has_levels = any(find_target(each.title, choices.levels) is not None for each in state.old.cohorts)

@@ -91,7 +91,6 @@ async def load_rollover(session: Session, year_id: int = 0) -> RolloverState:
         accounts={row.person: row for row in await list_accounts(session)},
         courses=await list_courses(session, archived=True),
         moves={move.source: titles[move.target] for move in moves if move.target in titles},
-        previous_moves=await _load_previous_moves(session, old),
         staffing={row.source: row.teachers for row in staffing},
         promoted={row.student for row in await session.query(promotions.list_promotions, new.year.id)},
         successors={row.source: row.course for row in successors if row.course in new.teaching},
@@ -99,20 +98,6 @@ async def load_rollover(session: Session, year_id: int = 0) -> RolloverState:
         unreleased={row.course: row.drafts for row in await session.query(promotions.list_unreleased_counts)},
         unissued=[(term, await count_unissued(session, term)) for term in reversed(open_terms)],
     )
-
-
-async def _load_previous_moves(session: Session, old: YearState) -> dict[str, str]:
-    """Return the moves with which the old year began, by the case-folded titles of their sources."""
-    earlier = [year for year in await years_api.load_years(session) if year.first < old.year.first]
-    if not earlier:
-        return {}
-    sources = {row.cohort: row.title for row in await session.query(list_year_cohorts, earlier[-1].id)}
-    targets = {0: LEAVES} | {row.cohort: row.title for row in old.cohorts}
-    return {
-        sources[move.source].casefold(): targets[move.target]
-        for move in await session.query(promotions.list_class_moves, old.year.id)
-        if move.source in sources and move.target in targets
-    }
 
 
 async def _load_both_years(session: Session, year_id: int, today: date) -> tuple[YearState, YearState]:

@@ -222,7 +222,7 @@ async def test_a_lone_teacher_takes_a_class_with_a_new_name(classroom: Classroom
 
 
 @async_test
-async def test_the_order_of_the_levels_is_asked_for_once(classroom: Classroom) -> None:
+async def test_the_order_of_the_levels_is_asked_for_each_year(classroom: Classroom) -> None:
     admin = classroom.admin
     await reach_last_day(classroom)
     for levels in ((), ("7 8",)):
@@ -234,7 +234,8 @@ async def test_the_order_of_the_levels_is_asked_for_once(classroom: Classroom) -
     await start_next_year(admin, plan)
     assert await class_lists(admin) == {"7A": ["yusuf"], "8A": []}
     following = await preview_rollover(admin, year_id=plan.year.id)
-    assert following.undecided == []
+    assert following.undecided == ["7A", "8A"]
+    following = await preview_rollover(admin, RolloverChoices(levels=("8", "7")), year_id=plan.year.id)
     assert following.notable_moves == ["Classes that leave the school: 7A."]
 
 
