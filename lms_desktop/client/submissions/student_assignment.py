@@ -290,6 +290,15 @@ async def _pending_submissions(
     return tuple(pending)
 
 
+async def list_queued_assignments(session: Session) -> set[int]:
+    """Return the IDs of the assignments for which the student has a submission that has yet to commit."""
+    items = [
+        item for item in await session.outbox() if item.kind == Submission.KIND and not item.state.is_settled
+    ]
+    assignment_ids = [await get_outbox_assignment(session, item) for item in items]
+    return set(filter(None, assignment_ids))
+
+
 async def get_outbox_assignment(session: Session, item: OutboxItem) -> int | None:
     """Return the assignment ID of a queued submission, or None if it has left the outbox."""
     raw = await session.link.call(GetEnvelope(*item.key))

@@ -24,6 +24,7 @@ from lms_desktop.client.errors import ClientError
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.student.own_grades import load_scores
 from lms_desktop.client.plan.plan_labels import KINDS, PlanLabels
+from lms_desktop.client.submissions.student_assignment import list_queued_assignments
 from lms_desktop.client.tutor.tutor import get_index_status
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.tutor import IndexState
@@ -230,6 +231,7 @@ class PlanPage(Page):
             labels.next_item = plan.next_item(now_ms())
             statuses = [item.status for item in plan.items if item.status is not None]
             labels.scores = await load_scores(session, self._course, statuses)
+            labels.queued = await list_queued_assignments(session)
         if plan.course.is_staff:
             labels.completions = await self._load_completions()
             if any(item.solves for item in plan.items):

@@ -13,6 +13,7 @@ import pytest
 from PySide6.QtWidgets import QLabel
 
 from lms_desktop.client.courses import course
+from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.errors import CommandRejectedError, InvalidFileError, NodeRequestError
 from lms_desktop.client.files.blobs import StoredFiles
@@ -24,6 +25,7 @@ from lms_desktop.demo.school import DemoSchool, due_in_days
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.views.plan.page import PlanPage
 from lms_desktop.views.screen.page import Route
 from tests.client import pdfs
 from tests.e2e import lab
@@ -184,12 +186,22 @@ def test_queued_resubmission_is_not_shown_as_submitted(
         assert "Submitted" not in zofia.visible_text(zofia.page)
         assert not zofia.page.marked_work.isVisible()
 
+    def plan_badges():
+        page = zofia.window.findChild(PlanPage)
+        labels = page._labels if page and page.is_loaded else None
+        items = [item for item in labels.plan.items if item.record == assignment] if labels else []
+        return [text for item in items for text, _tone in labels.badges(item)]
+
     submit_file(zofia, SAMPLE)
     zofia.press("submission.resubmit")
     with without_quorum(school):
         submit_file(zofia, OTHER)
         assert_first_version_is_hidden()
-        zofia.window.shell.navigate(Route("calendar"))
+        zofia.window.shell.navigate(
+            Route("course", zofia.run(get_assignment(zofia.window.session, assignment)).course)
+        )
+        zofia.wait_until(lambda: "Waiting to sync" in plan_badges())
+        assert "Submitted" not in plan_badges()
         zofia.window.shell.navigate(Route("assignment", assignment))
         assert_first_version_is_hidden()
     zofia.wait_for_text("Version 2")
