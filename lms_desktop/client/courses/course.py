@@ -22,6 +22,7 @@ from lms_desktop.client.courses.drafts import (
     validate_files,
     without_hidden_content,
 )
+from lms_desktop.client.courses.kept_points import explain_lost_points
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.courses.solutions import get_last_deadlines, withhold
 from lms_desktop.client.courses.versions import get_stored_files, list_revisions, send_edit
@@ -461,6 +462,11 @@ async def edit_assignment(  # noqa: PLR0913
     if revisions := await list_revisions(session, Assignment, assignment):
         base = next((row for row in revisions if row.revision == replaces), revisions[0])
         content = with_scale(base.content, content, rescale=rescale)
+        keeps_points = content.scale == base.content.scale and not rescale
+        if keeps_points and (
+            reason := await explain_lost_points(session, assignment, base.content, content.points)
+        ):
+            raise InvalidInputError(reason, hint=_("Rescale the grades instead."))
     return await send_edit(
         session, partial(AssignmentEdit, assignment), assignment, replaces, content, previous
     )

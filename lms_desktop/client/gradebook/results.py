@@ -47,12 +47,18 @@ def total_percents(book: Gradebook, term_number: int | None = None) -> list[int]
 
 
 def column_percents(book: Gradebook, number: int) -> list[int]:
-    """Return the latest grades at a position in `book.items`, with drafts and without exempt students."""
+    """Return the latest grades at a position in `book.items`, after late deductions.
+
+    Drafts count, and exempt students do not.
+    """
     possible = book.items[number].points
     marks = (line.cells[number].latest for line in book.lines)
-    percents = (
-        to_percent(mark.points, possible) for mark in marks if mark.points is not None and not mark.exempt
+    earned = (
+        mark.points - book.scheme.late.penalty(mark.points, possible, mark.days_late)
+        for mark in marks
+        if mark.points is not None and not mark.exempt
     )
+    percents = (to_percent(points, possible) for points in earned)
     return [percent for percent in percents if percent is not None]
 
 

@@ -12,6 +12,7 @@ from PySide6.QtWidgets import QHBoxLayout, QRadioButton, QWidget
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule
 from lms_desktop.client.courses.course import get_assignment, with_scale
+from lms_desktop.client.courses.kept_points import explain_lost_points
 from lms_desktop.client.courses.versions import merge_edit
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook.changes import (
@@ -172,7 +173,10 @@ async def confirm_assignment_edit(
     if old.content.points in (0, content.points) or content.grading is not GradingType.POINTS:
         await confirm_edits(parent, context, old.course, *edits(True), note=note)
         return True
-    choice = await confirm_new_maximum(parent, context, old.course, old.assignment, edits, note=note)
+    refusal = await explain_lost_points(session, old.assignment, old.content, content.points)
+    choice = await confirm_new_maximum(
+        parent, context, old.course, old.assignment, edits, note=note, keep_refusal=refusal
+    )
     if choice is not None:
         return choice
     rubric = await load_rubric(session, course=old.course, assignment=old.assignment)
@@ -187,11 +191,13 @@ async def confirm_new_maximum(
     edits: Callable[[bool], Sequence[Edit]],
     *,
     note: str = "",
+    keep_refusal: str = "",
 ) -> bool | None:
     """Ask whether to rescale a column's grades after a change to its points possible.
 
     Args:
         edits: Given whether to rescale, returns the edits whose effect is previewed.
+        keep_refusal: Why the points cannot be kept, if they cannot.
 
     Returns:
         True to rescale the grades, False to keep their points, or None if nobody has points yet.
@@ -212,7 +218,9 @@ async def confirm_new_maximum(
         )
     )
     question = _("You changed the points possible. Your choice applies to drafts and released grades.")
-    dialog = GradeChangesDialog(parent, context, f"{note} {question}".strip(), rescale, keep)
+    keep.setEnabled(not keep_refusal)
+    options = [rescale, keep, *([label(keep_refusal, "muted", wrap=True)] if keep_refusal else [])]
+    dialog = GradeChangesDialog(parent, context, f"{note} {question}".strip(), *options)
     choice = True
 
     def choose(checked: bool) -> None:

@@ -408,7 +408,14 @@ class GradeStatisticsDialog(Dialog):
         }
         text = _("Graded: {n} of {total} · Mean {mean} · Median {median} · Range {low} to {high}")
         texts = {name: format_percent(round(value)) for name, value in values.items()}
-        self._summary.setText(text.format(n=len(percents), total=len(book.lines), **texts))
+        parts = [text.format(n=len(percents), total=len(book.lines), **texts)]
+        if (
+            choice
+            and book.scheme.late.per_day
+            and any(line.cells[choice - 1].latest.days_late for line in book.lines)
+        ):
+            parts.append(_("After late deductions"))
+        self._summary.setText(" · ".join(parts))
 
 
 async def print_reports(page: Page, paths: list[Path]) -> None:

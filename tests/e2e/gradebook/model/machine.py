@@ -54,6 +54,7 @@ from lms_desktop.client.courses import copy, extensions
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses.audience import assign_to, load_audience
 from lms_desktop.client.courses.course import edit_course, get_course
+from lms_desktop.client.courses.kept_points import explain_lost_points
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.courses.terms import load_terms, save_terms
@@ -839,6 +840,9 @@ class SchoolYear(RuleBasedStateMachine):
                 )
                 item.set_points(points, rescale=rescale)
         else:
+            old = (await courses.get_assignment(self.staff, number)).content
+            if not rescale and await explain_lost_points(self.staff, number, old, points):
+                return
             async with self._edit_assignment(course, title, rescale=rescale, points=points):
                 item.set_points(points, rescale=rescale)
         if item.key:
