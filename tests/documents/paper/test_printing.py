@@ -45,7 +45,7 @@ from lms_desktop.import_export.questions.reader import read_questions
 from lms_desktop.locales import get_locale
 from lms_desktop.wire import decode, encode
 from tests.support.async_tests import async_test
-from tests.support.paper.paper import Mark, cut_up, render_pages, scanner_pdf, write_copies
+from tests.support.paper.paper import Mark, cut_up, print_bubble_test, render_pages, scanner_pdf, write_copies
 from tests.support.polling import until
 from tests.support.quizzes.quiz_items import ITEMS, sample_quiz
 
@@ -362,10 +362,10 @@ def test_what_cannot_be_printed_is_reported_once_in_the_users_language() -> None
 def test_copies_share_pictures_formulas_and_fonts() -> None:
     key = quiz_of(choice(f"What is $x^2$? ![A disc]({SVG.name})"))
     pdf = printed(key, copies=[CopyToPrint(seed=bytes([index])) for index in range(5)]).copies
-    assert pdf.count(b"/Subtype /Image") == 2
+    assert pdf.count(b"/Subtype /Image") == 3  # with the example of a cancelled bubble
     assert pdf.count(b"/BitsPerComponent 1") == 1
     assert pdf.count(b"/FontFile2") <= 3
-    assert all(len(page.images) == 2 for page in PdfReader(io.BytesIO(pdf)).pages)
+    assert all(len(page.images) == 3 for page in PdfReader(io.BytesIO(pdf)).pages)
 
 
 @pytest.mark.slow
@@ -583,3 +583,10 @@ def test_options_that_the_importer_lettered_get_one_letter() -> None:
     test = printed(quiz_of(question.item))
     assert "A Copper B Iron C Both A and B" in page_texts(test.copies)[0]
     assert not test.has_shuffled_options
+
+
+def test_a_page_with_bubbles_shows_how_to_cancel_one():
+    (page,) = PdfReader(io.BytesIO(print_bubble_test(3).copies)).pages
+    assert "draw a large cross" in " ".join(page.extract_text().split())
+    (picture,) = page.images
+    assert picture.image.convert("L").getpixel((15, 15)) == 0, "the cross reaches the corner"

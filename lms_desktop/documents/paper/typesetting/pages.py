@@ -201,11 +201,11 @@ class PageWriter:
         return self._texts.in_reading_order(header, width)
 
     def _small_footer(self, code: PageCode, bubbles: Sequence[BubbleGroup], width: float) -> Piece:
-        lines = [" ".join(_marking_instructions())] if bubbles else []
+        lines = [" ".join(_marking_instructions(self._texts))] if bubbles else []
         if not all(group.is_single for group in bubbles):
-            lines.insert(0, "* " + _("Mark all that apply."))
-        lines.append(_("Copy {number}").format(number=code.copy))
-        footer = self._fitted("<br>".join(map(escape, lines)), width, CODE_SIDE, SMALL_SIZE)
+            lines.insert(0, "* " + escape(_("Mark all that apply.")))
+        lines.append(escape(_("Copy {number}").format(number=code.copy)))
+        footer = self._fitted("<br>".join(lines), width, CODE_SIDE, SMALL_SIZE)
         return self._texts.in_reading_order(footer, width)
 
     def _fitted(self, html: str, width: float, height: float, size: int, name: str = "") -> Piece:
@@ -228,10 +228,8 @@ class PageWriter:
         return self._texts.tight(html, width, font.pixelSize(), text).whole
 
     def _instruction(self, width: float) -> Piece:
-        lines = _marking_instructions()
-        return self._texts.html(
-            f'<p align="center">{"<br>".join(map(escape, lines))}</p>', width, SMALL_SIZE
-        ).whole
+        lines = _marking_instructions(self._texts)
+        return self._texts.html(f'<p align="center">{"<br>".join(lines)}</p>', width, SMALL_SIZE).whole
 
     def _draw(self, piece: Piece) -> None:
         for rect, content in piece.placed:
@@ -293,11 +291,18 @@ class PageWriter:
         self._painter.restore()
 
 
-def _marking_instructions() -> tuple[str, ...]:
+def _marking_instructions(texts: TextLayouts) -> tuple[str, ...]:
+    """Return lines of HTML."""
+    filling = _(
+        "Fill the bubble completely, like this: ●. Mark only one, unless you may mark all that apply."
+    )
+    correcting = _(
+        "To correct a mark, erase it completely, or draw a large cross: {picture}. Then fill another."
+    )
     return (
-        _("Fill the bubble completely, like this: ●. Mark only one, unless you may mark all that apply."),
-        _("To correct a mark, erase it completely, or cross it out and fill another bubble."),
-        _("Do not write on the corner codes."),
+        escape(filling),
+        escape(correcting).format(picture=texts.cancelled_bubble()),
+        escape(_("Do not write on the corner codes.")),
     )
 
 

@@ -16,6 +16,7 @@ from PySide6.QtGui import (
     QFontMetricsF,
     QImage,
     QPainter,
+    QPen,
     QPixmap,
     QTextDocument,
     QTextLine,
@@ -51,6 +52,7 @@ MAX_PICTURE_HEIGHT: Final = 100 * MM
 MIN_SLICE_HEIGHT: Final = 12 * MM
 MAX_SLICE_HEIGHT: Final = 180 * MM
 
+_CANCELLED_BUBBLE: Final = "/cancelled bubble"  # unlike the name of any question's picture
 _CAPITAL_HEIGHT: Final = 0.73 * BODY_SIZE
 _STYLE: Final = """
     p, ul, ol, dl, pre, blockquote, table, h4 { margin-top: 35px; margin-bottom: 35px; }
@@ -174,6 +176,14 @@ class TextLayouts:
         """Like `html`, but shrink the box to the text, so that right-to-left text does not move right."""
         return self.html(html, self.html(html, width, size, name).natural_width, size, name)
 
+    def cancelled_bubble(self) -> str:
+        """Return the HTML of a picture that shows how to cross out a filled bubble."""
+        if _CANCELLED_BUBBLE not in self._pictures:
+            self._pictures[_CANCELLED_BUBBLE] = _draw_cancelled_bubble()
+        picture = self._pictures[_CANCELLED_BUBBLE]
+        assert picture is not None
+        return self._image_html(picture, picture.width)
+
     def in_reading_order(self, piece: Piece, width: float) -> Piece:
         """Return the piece mirrored if the course is right-to-left, and otherwise unchanged."""
         return piece.mirrored(width) if self.is_rtl else piece
@@ -261,6 +271,30 @@ def _parse(text: str) -> tuple[Markup, bool]:
     return markup, content.is_truncated
 
 
+def _black_and_white(image: QImage) -> QPixmap:
+    # With any other palette or format, Qt would store a JPEG.
+    palette = [qRgb(0, 0, 0), qRgb(255, 255, 255)]
+    bilevel = image.convertToFormat(
+        QImage.Format.Format_Mono, palette, Qt.ImageConversionFlag.ThresholdDither
+    )
+    return QPixmap.fromImage(bilevel, Qt.ImageConversionFlag.NoFormatConversion)
+
+
+def _draw_cancelled_bubble() -> _Picture:
+    """Draw a cross that reaches well past its bubble. One that stays inside can be read as an answer."""
+    side = 200  # pixels
+    margin = 12
+    image = QImage(side, side, QImage.Format.Format_RGB32)
+    image.fill(Qt.GlobalColor.white)
+    with QPainter(image) as painter:
+        painter.setPen(QPen(Qt.GlobalColor.black, margin, c=Qt.PenCapStyle.RoundCap))
+        painter.setBrush(Qt.GlobalColor.black)
+        painter.drawEllipse(image.rect().center(), side // 4, side // 4)
+        painter.drawLine(margin, margin, side - margin, side - margin)
+        painter.drawLine(margin, side - margin, side - margin, margin)
+    return _Picture(_black_and_white(image), 4.2 * MM)
+
+
 def _draw_formula(formula: Formula) -> _Picture | None:
     """Render a formula as a picture that sits on the text's baseline, or return None if it cannot be drawn.
 
@@ -282,12 +316,7 @@ def _draw_formula(formula: Formula) -> _Picture | None:
     ink = QImage(drawn.alpha, drawn.width, drawn.height, drawn.width, QImage.Format.Format_Alpha8)
     with QPainter(image) as painter:
         painter.drawImage(margin, round((half - above) * pixels_per_em), ink)
-    # With any other palette or format, Qt would store a JPEG.
-    palette = [qRgb(0, 0, 0), qRgb(255, 255, 255)]
-    bilevel = image.convertToFormat(
-        QImage.Format.Format_Mono, palette, Qt.ImageConversionFlag.ThresholdDither
-    )
-    pixmap = QPixmap.fromImage(bilevel, Qt.ImageConversionFlag.NoFormatConversion)
+    pixmap = _black_and_white(image)
     return _Picture(pixmap, image.width() / pixels_per_em * FORMULA_SIZE)
 
 
