@@ -20,6 +20,7 @@ from tests.support.files.course_exports import pack, png, read_source
 from tests.support.files.oatutor import ROOT, OATutorContent, hint, scaffold, small_collection, step
 
 Convert = Callable[..., CourseQuestion]
+SUM = ("Add: $$3+4$$", "$$7$$")
 
 
 def open_collection(path: Path) -> OATutorCollection:
@@ -110,23 +111,15 @@ def test_courses_that_share_a_lesson_id_keep_their_own_problems(
         ("Simplify $$x y y$$", "$${xy}^2$$", ["x y^2"], ["(xy)^2", "xyy"]),
         (r"Simplify $$2\sqrt{a}+\sqrt{b}$$", r"$$2\sqrt{a}+\sqrt{b}$$", ["2sqrt(a)+sqrt(b)"], ["3sqrt(a)"]),
         ("Solve $$2x+1=9$$", "$$x=4$$", ["4", "x = 4"], ["9"]),
-        ("What is the chance of two heads?", r"$$\frac{1}{4}$$", ["0.25", "2/8"], ["0.3"]),
-        ("Find the area.", r"$$9\pi r$$", ["9 pi r", "9πr"], ["9r"]),
-        ("Find the point.", "$$(6,9)$$", ["(6, 9)"], ["6.9"]),
-        ("Find the vertex.", "(2,-3)", ["(2, -3)"], ["(-3,2)"]),
-        ("How many of each?", "25,140", ["25,140", "25, 140"], ["140,25"]),
-        ("How many in all?", "25,140", ["25,140", "25140"], ["25.14"]),
         ("Expand $$x(x+5)$$", "$$x^2$$ + $$5x$$", ["5x+x^2"], ["x(x+5)"]),
-        ("Is it a function?", "Yes", ["yes"], ["sey", "no"]),
     ],
 )
 def test_right_answers_are_marked_right_and_copies_of_the_question_wrong(
     convert: Convert, question: str, key: str, right: list[str], wrong: list[str]
 ) -> None:
-    item = accepted(convert(step(question, key, hints=[scaffold(question, key)])))
-    for body in (item.body, item.hints[0].body):
-        assert [mark(body, typed) for typed in right] == [1] * len(right)
-        assert [mark(body, typed) for typed in wrong] == [0] * len(wrong)
+    item = accepted(convert(step(question, key)))
+    assert [mark(item.body, typed) for typed in right] == [1] * len(right)
+    assert [mark(item.body, typed) for typed in wrong] == [0] * len(wrong)
     assert mark(item.body, item.body.solution()[0]) == 1
 
 
@@ -161,10 +154,34 @@ def test_a_key_that_contradicts_its_question_is_held_back(
         (r"Simplify $$\left(1+i\right)^2$$", "$$2i$$"),
         ("Evaluate $$2sin(30)$$", "$$1$$"),
         (r"Evaluate cos $$\frac{\pi}{3}$$", r"$$\frac{1}{2}$$"),
+        ("A walker covers 3 km in each of 4 hours. How many km is that?", "$$7$$"),
+        ("Solve $$x^2=9$$", "$$3$$"),
+        (r"What is $$\frac{20}{3}$$?", "$$6.67$$"),
+        ("Write $$0.5$$ as a fraction.", r"$$\frac{1}{2}$$"),
+        ("Is it a function?", "Yes"),
+        ("Find it.", "$$x<3$$"),
+        ("Find it.", r"$$\begin{bmatrix} 1 & 2 \end{bmatrix}$$"),
     ],
 )
-def test_a_key_that_cannot_be_recomputed_is_trusted(convert: Convert, question: str, key: str) -> None:
-    assert convert(step(question, key)).item is not None
+def test_a_key_that_was_not_confirmed_marks_nothing(convert: Convert, question: str, key: str) -> None:
+    converted = convert(step(question, key))
+    assert mark(accepted(converted).body, "12") is None
+    assert key.strip("$") in accepted(converted).feedback.replace("\\<", "<")
+    assert converted.notes == ()
+
+    hints = accepted(convert(step(*SUM, hints=[scaffold(question, key)]))).hints
+    assert [entry.body for entry in hints] == [None, None]
+    assert "may be wrong" in hints[1].text
+
+
+def test_a_self_marked_question_keeps_its_options_and_hints(convert):
+    hints = [hint("Try dividing.", title="Factors"), scaffold("What is $$14/2$$?", "$$7$$")]
+    item = accepted(convert(step("Which is prime?", "$$7$$", "$$9$$", "$$7$$", hints=hints)))
+    assert item_plain_text(item.text) == "Practice Which is prime? 7 9"
+    assert item_plain_text(item.feedback) == (
+        "OATutor's answer, which may be wrong: 7 Factors Try dividing. What is 14/2? "
+        "OATutor's answer, which may be wrong: 7"
+    )
 
 
 def test_a_wrong_nested_sub_question_holds_back_every_step(convert: Convert) -> None:
@@ -174,10 +191,15 @@ def test_a_wrong_nested_sub_question_holds_back_every_step(convert: Convert) -> 
 
 
 def test_nested_hints_follow_their_parent(convert: Convert) -> None:
-    nested = scaffold("Which sign?", "minus", "plus", "minus", subHints=[hint("Count the factors.")])
+    nested = scaffold("What is $$2-5$$?", "$$-3$$", "$$3$$", "$$-3$$", subHints=[hint("Count the factors.")])
     hints = [hint("First", title="About $$x^2$$"), nested, hint("Last")]
-    item = accepted(convert(step("How many?", "$$1$$", hints=hints)))
-    assert [entry.text for entry in item.hints] == ["First", "Which sign?", "Count the factors.", "Last"]
+    item = accepted(convert(step(*SUM, hints=hints)))
+    assert [entry.text for entry in item.hints] == [
+        "First",
+        r"What is \(2-5\)?",
+        "Count the factors.",
+        "Last",
+    ]
     assert item.hints[0].title == "About x²"
     assert mark(item.hints[1].body, "1") == 1
 
@@ -214,31 +236,14 @@ def test_text_is_shown_as_it_was_written(convert: Convert) -> None:
     assert "<br" in item_html(item.text)
 
 
-@pytest.mark.parametrize(
-    "key",
-    ["$$2x+y=7$$", "$$x<3$$", "2, -5", "$$sec(x)$$", "g(f(x))+1", r"$$\begin{bmatrix} 1 & 2 \end{bmatrix}$$"],
-)
-def test_a_key_that_cannot_be_marked_is_never_asked(convert: Convert, key: str) -> None:
-    assert "cannot be marked" in reason(convert(step("Find it.", key)))
-    question = convert(step("How many?", "$$1$$", hints=[scaffold("Find it.", key)]))
-    assert [entry.body for entry in accepted(question).hints] == [None, None]
-    assert "the next hint shows its answer" in question.notes[0]
-
-
 def test_a_formula_that_is_split_into_parts_is_still_checked(convert: Convert) -> None:
     question = "b) Simplify $$82$$ / $$2$$"
     assert mark(accepted(convert(step(question, "$$41$$"))).body, "82/2") == 0
     assert "recomputing" in reason(convert(step(question, "$$42$$")))
 
 
-def test_a_question_whose_copy_would_be_right_is_held_back(convert: Convert) -> None:
-    assert "a copy of the question" in reason(
-        convert(step("Write $$0.5$$ as a fraction.", r"$$\frac{1}{2}$$"))
-    )
-
-
 def test_repeated_options_are_merged_and_shuffled(convert: Convert) -> None:
-    question = convert(step("Which is prime?", "$$7$$", "$$7$$", "$$8$$", "$$7$$"))
+    question = convert(step(*SUM, "$$7$$", "$$8$$", "$$7$$"))
     body = accepted(question).body
     assert isinstance(body, SingleChoice)
     assert [option.credit > 0 for option in body.options] == [True, False]
@@ -264,7 +269,7 @@ def test_figures_are_recognised_by_their_content(convert: Convert, content: OATu
     (shown,) = item.prompt().images
     assert shown.name.endswith(".png")
     assert shown.data == png("red")
-    assert item.images[1].name in item.hints[0].text
+    assert item.images[1].name in item.feedback
     for name in ("figure3.gif", "figure4.gif", "../../../README.md"):
         assert f"{name} is missing" in reason(convert(step(f"##{name}##", "$$1$$")))
 
@@ -278,7 +283,7 @@ def test_each_question_names_its_own_licence_and_that_of_its_hints(convert: Conv
 
 def test_a_hint_that_states_no_licence_has_that_of_its_problem(convert: Convert) -> None:
     hints = [hint("Count.", oer="", license="")]
-    item = accepted(convert(step("How many?", "$$1$$", hints=hints)))
+    item = accepted(convert(step(*SUM, hints=hints)))
     assert [entry.text for entry in item.hints] == ["Count."]
     assert item_plain_text(item.attribution) == "Our Algebra, CC BY 4.0"
     assert reason(convert(step("How many?", "$$1$$", hints=hints), license="")) == "It states no licence."
@@ -287,7 +292,7 @@ def test_a_hint_that_states_no_licence_has_that_of_its_problem(convert: Convert)
 @pytest.mark.parametrize("licence", ["CC4.0", "openstax", "https://book.example/terms <All rights reserved>"])
 def test_nothing_is_imported_without_a_licence(convert: Convert, licence: str) -> None:
     assert "licence" in reason(convert(step("How many?", "$$1$$"), license=licence))
-    question = convert(step("How many?", "$$1$$", hints=[hint("Count."), hint("Again.", license=licence)]))
+    question = convert(step(*SUM, hints=[hint("Count."), hint("Again.", license=licence)]))
     assert accepted(question).hints == ()
     assert "hints were left out" in question.notes[0]
 

@@ -133,3 +133,25 @@ def test_lessons_that_do_not_fit_in_the_bank_are_refused_before_the_import(
     choose_lessons(omar, "algebra")
     omar.wait_until(lambda: "import fewer" in dialog.error_banner.text())
     assert not omar.find("course_import.ok").isEnabled()
+
+
+def test_a_student_marks_a_question_whose_key_was_not_checked(omar, bank, archive, open_app):
+    open_archive(omar, bank, archive)
+    choose_lessons(omar, "means")
+    omar.wait_for_text("Questions that students mark themselves")
+    omar.press("course_import.ok", settle=False)
+    omar.wait_until_closed("course_import")
+    drafts = omar.run(load_records(bank.session, QuizDraft, course=bank.course))
+    (draft,) = (record for record in drafts if record.content.title == "Lesson 1 Means")
+    assignment = omar.run(publish_quiz_draft(bank, draft.row.slot, draft.content))
+
+    mia = open_app("B").sign_in("mia")
+    mia.window.shell.navigate(Route("assignment", assignment))
+    mia.press("quiz.practise")
+    mia.type("item.0.answer", "5")
+    assert "OATutor's answer" not in rich_text(mia)
+    mia.press("practice.check")
+
+    mia.wait_until(lambda: r"OATutor's answer, which may be wrong: \(5\)" in rich_text(mia))
+    mia.press("practice.right")
+    mia.wait_for_text("Right the first time: 1 of 1")

@@ -6,6 +6,7 @@ from typing import Final, NamedTuple
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.quiz import QuizPlan, QuizSettings
+from lms_desktop.assessment.types.essay import Essay
 from lms_desktop.i18n import _
 from lms_desktop.import_export.courses.builder import derive_plan_id, require_item_limit
 from lms_desktop.import_export.courses.entries import SourceItem
@@ -126,6 +127,10 @@ class OATutorCollection:
         if held_back := len(self._questions) - first - len(usable):
             note = _("Problems held back: {count} of {total}.")
             entry.notes.append(note.format(count=held_back, total=choice.size))
+        items = (question.item for question in self._questions[first:])
+        if unchecked := sum(item is not None and isinstance(item.body, Essay) for item in items):
+            note = _("Questions that students mark themselves, as their answers were not checked: {count}.")
+            entry.notes.append(note.format(count=unchecked))
         self._entries.append(entry)
 
     def build(self) -> ReadCourse:

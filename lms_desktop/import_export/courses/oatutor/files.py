@@ -69,7 +69,6 @@ class OATutorProblem(Struct, frozen=True, rename="camel"):
 class OATutorStep(Struct, frozen=True, rename="camel"):
     step_answer: _Texts
     problem_type: _Text
-    answer_type: _Text = ""
     step_title: _Text = ""
     step_body: _Text = ""
     choices: _Texts = ()
@@ -84,7 +83,6 @@ class OATutorHint(Struct, frozen=True, rename="camel"):
     text: _Text = ""
     hint_answer: _Texts = ()
     problem_type: _Text = ""
-    answer_type: _Text = ""
     choices: _Texts = ()
     sub_hints: tuple["OATutorHint", ...] = ()
     oer: _Text = ""

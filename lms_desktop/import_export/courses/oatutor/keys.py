@@ -1,4 +1,4 @@
-"""Chooses the question type (numeric, algebraic or short answer) for one of OATutor's answer keys.
+"""Chooses the question type (numeric or algebraic) for one of OATutor's answer keys.
 
 A student must not earn credit by copying the question. For "Simplify 2x + 3x" with the key 5x, the equivalent
 `2x + 3x` is called a copy, and the chosen type must not accept it.
@@ -16,21 +16,12 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError, WeightedAnswer
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
-from lms_desktop.assessment.types.short_answer import ShortAnswer
-from lms_desktop.i18n import _
 from lms_desktop.import_export.courses.oatutor.notation import read_expression
 from lms_desktop.import_export.courses.oatutor.texts import split_formulas
 
-TypedBody = Numeric | Algebraic | ShortAnswer
+TypedBody = Numeric | Algebraic
 
-_MAX_WORDS: Final = 3
-_BRACKETED: Final = re.compile(r"[(\[][^()\[\]]*[)\]]")
 _SPLIT_AT_OPERATOR: Final = re.compile(r"(?<=\S)\$\$ +([-+*]) +\$\$")
-_NUMBER_OR_PAIR: Final = re.compile(r"\d{1,3},\d{3}")
-
-
-class UnmarkableKeyError(InvalidItemError):
-    """No question type can automatically tell right answers from wrong ones for this answer key."""
 
 
 def read_key(key: str) -> Expression | None:
@@ -42,24 +33,17 @@ def read_key(key: str) -> Expression | None:
     return read_expression(parts[0])
 
 
-def typed_body(keys: Sequence[str], formulas: Sequence[str], *, is_text: bool) -> TypedBody:
+def typed_body(keys: Sequence[str], formulas: Sequence[str]) -> TypedBody | None:
     """Return a question body that accepts each answer key, but not a formula copied from the question.
 
     Args:
-        keys: At least one.
+        keys: At least one. Each is an expression.
         formulas: The TeX that the question shows.
-        is_text: OATutor compares the answer as text.
 
-    Raises:
-        UnmarkableKeyError: There is no such body.
+    Returns:
+        None if there is no such body.
     """
-    plain = keys[0].strip().replace("$$", "")
-    if len(keys) == 1 and _NUMBER_OR_PAIR.fullmatch(plain):
-        spellings = (plain, plain.replace(",", ", "), plain.replace(",", ""))
-        return ShortAnswer(tuple(WeightedAnswer(text, FULL_CREDIT) for text in spellings))
     expressions = [expression for key in keys if (expression := read_key(key))]
-    if len(expressions) < len(keys) or (is_text and keys[0].strip().isalpha()):
-        return _text_body(keys)
     texts = [format_expression(expression) for expression in expressions]
     copies = _copies(formulas, expressions)
     bodies = [
@@ -67,13 +51,7 @@ def typed_body(keys: Sequence[str], formulas: Sequence[str], *, is_text: bool) -
         for body in _candidates(expressions, texts, has_copies=bool(copies))
         if _is_valid(body) and all(_mark(body, text) == 1 for text in texts)
     ]
-    if not bodies:
-        raise _unmarkable(keys[0])
-    body = _best_against_copies(bodies, copies)
-    if body is None:
-        message = _("Its answer cannot be marked: a copy of the question would count as “{key}”.")
-        raise UnmarkableKeyError(message.format(key=texts[0][:60]))
-    return body
+    return _best_against_copies(bodies, copies)
 
 
 def _best_against_copies(bodies: Sequence[TypedBody], copies: Sequence[str]) -> TypedBody | None:
@@ -142,32 +120,3 @@ def _is_valid(body: TypedBody) -> bool:
 
 def _mark(body: TypedBody, typed: str) -> Fraction | None:
     return body.evaluate(Response(0, (typed,))).fraction
-
-
-def _text_body(keys: Sequence[str]) -> ShortAnswer:
-    """Return a short-answer body for keys that are a few words, a point, an interval or an identifier.
-
-    Raises:
-        UnmarkableKeyError: A key is anything else. Students could write it in too many ways to compare it as
-            text.
-    """
-    answers = []
-    for key in keys:
-        text = re.sub(r"\$\$|\\left|\\right", "", key).strip()
-        outline = text
-        while _BRACKETED.search(outline):
-            outline = _BRACKETED.sub("", outline)
-        is_words = re.fullmatch(r"(?:[^\W\d]|[ .'’-])*", outline) and len(outline.split()) <= _MAX_WORDS
-        is_formula = "$$" in key and outline
-        if not text or not is_words or is_formula or re.search(r"\*\*|[\\^]", text):
-            raise _unmarkable(key)
-        answers.append(WeightedAnswer(text, FULL_CREDIT))
-    return ShortAnswer(tuple(answers))
-
-
-def _unmarkable(key: str) -> UnmarkableKeyError:
-    return UnmarkableKeyError(
-        _("Its answer cannot be marked: “{key}” is not a number, an expression or a short text.").format(
-            key=" ".join(key.replace("$$", "").split())[:60]
-        )
-    )

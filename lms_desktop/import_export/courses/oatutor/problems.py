@@ -1,4 +1,8 @@
-"""Converts one problem to questions, one for each of its steps."""
+"""Converts one problem to questions, one for each of its steps.
+
+A step whose key was not confirmed becomes an essay, which in practice the student marks by comparing her
+answer with the feedback.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -10,6 +14,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.items import PracticeHint, QuizItem, item_image
 from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError, WeightedAnswer
+from lms_desktop.assessment.types.essay import Essay
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.i18n import _
 from lms_desktop.import_export.courses.model import CourseFileError, about
@@ -21,10 +26,10 @@ from lms_desktop.import_export.courses.oatutor.files import (
     OATutorStep,
     Variables,
 )
-from lms_desktop.import_export.courses.oatutor.keys import TypedBody, UnmarkableKeyError, read_key, typed_body
+from lms_desktop.import_export.courses.oatutor.keys import TypedBody, read_key, typed_body
 from lms_desktop.import_export.courses.oatutor.licences import attribution
 from lms_desktop.import_export.courses.oatutor.notation import Wording, read_wording
-from lms_desktop.import_export.courses.oatutor.recomputation import contradicted_formula
+from lms_desktop.import_export.courses.oatutor.recomputation import recompute
 from lms_desktop.import_export.courses.oatutor.texts import (
     FIGURE,
     VARIABLE,
@@ -36,6 +41,7 @@ from lms_desktop.import_export.courses.parsing import clean_title
 from lms_desktop.import_export.questions.conversion import ConvertedItem, convert_item, unsupported
 from lms_desktop.import_export.questions.html_text import TextImporter
 from lms_desktop.text.html_to_markdown import image_suffix
+from lms_desktop.text.markdown import escape_markdown
 from lms_desktop.text.tex_text import replace_tex
 
 
@@ -129,11 +135,21 @@ class _StepConverter:
         body = self._body(step, question, variables)
         hints = self._read_hints(name)
         sources = [credit, *filter(None, map(self._hint_credit, hints))]
+        steps = [
+            converted
+            for hint in hints
+            for converted in self._convert_hint(hint, variables, may_mark=body is not None)
+        ]
+        feedback = ""
+        if body is None:
+            paragraphs.append(self._list_options(step, variables))
+            feedback = _worked_answer(self._answer(step, variables), steps)
         return QuizItem(
             "\n\n".join(filter(None, paragraphs)),
-            body,
+            body or Essay(),
             category=self._lesson.category,
-            hints=tuple(converted for hint in hints for converted in self._convert_hint(hint, variables)),
+            feedback=feedback,
+            hints=tuple(steps) if body else (),
             skills=tuple(dict.fromkeys(map(_skill_name, self._lesson.skills.get(name, ())))),
             attribution=" · ".join(dict.fromkeys(sources)),
         )
@@ -158,7 +174,7 @@ class _StepConverter:
         problem = self._problem.content
         return attribution(hint.oer or problem.oer, hint.license or problem.license)
 
-    def _convert_hint(self, hint: OATutorHint, inherited: Variables) -> list[PracticeHint]:
+    def _convert_hint(self, hint: OATutorHint, inherited: Variables, *, may_mark: bool) -> list[PracticeHint]:
         variables = inherited | hint.variabilization
         title, source = self._fill((hint.title, hint.text), variables)
         if not source.strip():
@@ -168,33 +184,48 @@ class _StepConverter:
         title = item_plain_text(to_markdown(title, self._add_figure))
         if hint.type == "hint":
             return [PracticeHint(text, title)] if text else []
-        try:
-            return [PracticeHint(text, title, self._body(hint, read_wording(source), variables))]
-        except UnmarkableKeyError:
-            if not hint.hint_answer:
-                raise
-        self._notes.append(_("A sub-question cannot be marked, so the next hint shows its answer instead."))
-        answer = self._markdown(self._fill(hint.hint_answer, variables)[0])
-        return [PracticeHint(text, title), PracticeHint(answer, title)]
+        body = self._body(hint, read_wording(source), variables)
+        if body and may_mark:
+            return [PracticeHint(text, title, body)]
+        text = "\n\n".join(filter(None, (text, self._list_options(hint, variables))))
+        return [PracticeHint(text, title), PracticeHint(self._answer(hint, variables))]
 
-    def _body(
-        self, source: OATutorStep | OATutorHint, question: Wording, variables: Variables
-    ) -> SingleChoice | TypedBody:
-        is_subquestion = isinstance(source, OATutorHint)
+    def _keys(self, source: OATutorStep | OATutorHint, variables: Variables) -> list[str]:
         keys = self._fill(
             source.hint_answer if isinstance(source, OATutorHint) else source.step_answer, variables
         )
         if not keys or not all(key.strip() for key in keys):
             raise InvalidItemError(_("An answer is missing."))
-        for key in keys:
-            _require_consistent(question, key, is_subquestion=is_subquestion)
+        return keys
+
+    def _body(
+        self, source: OATutorStep | OATutorHint, question: Wording, variables: Variables
+    ) -> SingleChoice | TypedBody | None:
+        """Return what marks the answers, or None if the student has to."""
+        keys = self._keys(source, variables)
+        is_subquestion = isinstance(source, OATutorHint)
+        confirmed = [_confirm(question, key, is_subquestion=is_subquestion) for key in keys]
         match source.problem_type:
             case "MultipleChoice":
-                return self._choice(keys, self._fill(source.choices, variables))
+                body = self._choice(keys, self._fill(source.choices, variables))
+                return body if all(confirmed) else None
             case "TextBox":
-                return typed_body(keys, question.formulas, is_text=source.answer_type == "string")
+                return typed_body(keys, question.formulas) if all(confirmed) else None
             case _:
                 raise unsupported(source.problem_type[:40])
+
+    def _list_options(self, source: OATutorStep | OATutorHint, variables: Variables) -> str:
+        """Return any options as a list. It is sorted if their order could give the answer away."""
+        if source.problem_type != "MultipleChoice":
+            return ""
+        options = list(dict.fromkeys(map(self._markdown, self._fill(source.choices, variables))))
+        if self._lesson.shuffles_options:
+            options.sort()
+        return "\n".join("- " + option.replace("\n", "\n  ") for option in options)
+
+    def _answer(self, source: OATutorStep | OATutorHint, variables: Variables) -> str:
+        answers = "; ".join(map(self._markdown, self._keys(source, variables)))
+        return _("OATutor's answer, which may be wrong: {answer}").format(answer=answers)
 
     def _choice(self, keys: Sequence[str], choices: Sequence[str]) -> SingleChoice:
         correct = set(map(self._markdown, keys))
@@ -233,14 +264,26 @@ class _StepConverter:
         return self._images[-1].name
 
 
-def _require_consistent(question: Wording, key: str, *, is_subquestion: bool) -> None:
+def _confirm(question: Wording, key: str, *, is_subquestion: bool) -> bool:
+    """Return whether recomputing confirms a key. Raises `InvalidItemError` if it contradicts the key."""
     expression = read_key(key)
-    formula = expression and contradicted_formula(question, expression, is_subquestion=is_subquestion)
-    if formula:
+    result = expression and recompute(question, expression, is_subquestion=is_subquestion)
+    if not result:
+        return False
+    if result.is_wrong:
         reason = _("The answer seems wrong: recomputing {formula} does not give {key}.").format(
-            formula=replace_tex(f"$${formula}$$")[:100], key=replace_tex(key)[:100]
+            formula=replace_tex(f"$${result.formula}$$")[:100], key=replace_tex(key)[:100]
         )
         raise InvalidItemError(about(_("Sub-question"), reason) if is_subquestion else reason)
+    return result.is_confirmed
+
+
+def _worked_answer(answer: str, hints: Sequence[PracticeHint]) -> str:
+    """Return the answer followed by the hints, which only a question that is marked can give one by one."""
+    paragraphs = [answer]
+    for hint in hints:
+        paragraphs += [hint.title and f"**{escape_markdown(hint.title)}**", hint.text]
+    return "\n\n".join(filter(None, paragraphs))
 
 
 def _flatten(hints: Sequence[OATutorHint]) -> Iterator[OATutorHint]:

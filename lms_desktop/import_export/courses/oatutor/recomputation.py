@@ -1,13 +1,13 @@
-"""Finds answer keys that contradict their question.
+"""Recomputes answer keys. About one in twenty is wrong, so only one that was confirmed may mark answers.
 
-OATutor does not record what a question asks for, so this goes by the English verbs of its instruction. A
-contradiction only causes the problem to be left out of the import. It never changes a key or a mark.
+OATutor does not record what a question asks for, so this goes by the English verbs of its instruction. They
+only choose which calculation to try. A key is confirmed by that calculation giving exactly the same result.
 """
 
 import re
 from collections.abc import Mapping, Sequence
 from decimal import Decimal
-from typing import Final
+from typing import Final, NamedTuple
 
 from lms_desktop.assessment.algebra.comparison import Domains, matches
 from lms_desktop.assessment.algebra.expressions import FUNCTIONS, Expression, format_expression, value_at
@@ -24,13 +24,20 @@ _VALUE: Final = re.compile(
 _SOLVE: Final = re.compile(r"\b(solv(e|ing)|find the value of the variable)\b")
 _ROUND: Final = re.compile(r"\b(round\w*|nearest|approximat\w*|estimate)\b")
 _ASSIGNMENT: Final = re.compile(r"([A-Za-z]) *=([^=]*)")
+_NEGLIGIBLE: Final = Decimal("1e-20")
 _ANGLE: Final = re.compile("sin|cos|tan")
 
 
-def contradicted_formula(question: Wording, key: Expression, *, is_subquestion: bool) -> str | None:
-    """Recompute a question's answer, and return the question's formula if the answer `key` is wrong.
+class Recomputation(NamedTuple):
+    """How a key compares with the question's `formula`. A rounded key is neither confirmed nor wrong."""
 
-    Returns None if the key is right, or if the answer cannot be recomputed.
+    formula: str
+    is_confirmed: bool
+    is_wrong: bool
+
+
+def recompute(question: Wording, key: Expression, *, is_subquestion: bool) -> Recomputation | None:
+    """Work out a question's answer and compare `key` with it. Return None if that is not possible.
 
     Args:
         is_subquestion: Whether the question is inside a hint. It may then rely on earlier hints, so fewer
@@ -49,10 +56,14 @@ def contradicted_formula(question: Wording, key: Expression, *, is_subquestion: 
         case [Expression() as shown] if asks_value and shown.operands and "i" not in shown.variables:
             if is_subquestion and not values and shown.variables != key.variables:
                 return None
-            return formulas[0] if _has_other_value(shown, values, key, margin) else None
+            is_confirmed = _is_equal(shown, values, key, _NEGLIGIBLE) is True
+            return Recomputation(formulas[0], is_confirmed, _is_equal(shown, values, key, margin) is False)
         case [Expression() as left, Expression() as right] if not is_subquestion and not values:
             equation = Expression("sum", (left, Expression("negative", (right,))))
-            return formulas[0] if _SOLVE.search(instruction) and _is_not_root(equation, key, margin) else None
+            if _SOLVE.search(instruction):
+                return Recomputation(
+                    formulas[0], _is_only_root(equation, key), _is_not_root(equation, key, margin)
+                )
     return None
 
 
@@ -86,16 +97,17 @@ def _rounding_margin(key: Expression, *, is_rounded: bool) -> Decimal:
     return Decimal("1e-40")
 
 
-def _has_other_value(
+def _is_equal(
     shown: Expression, values: Mapping[str, Decimal], key: Expression, margin: Decimal
-) -> bool:
+) -> bool | None:
+    """Return None if it cannot be decided."""
     if shown.variables <= values.keys() and not key.variables:
         computed = value_at(shown, values)
         stated = value_at(key, {})
-        return computed is not None and stated is not None and abs(computed - stated) > margin
+        return None if computed is None or stated is None else abs(computed - stated) <= margin
     if values or "i" in key.variables:
-        return False
-    return matches(shown, key, positive_domains(shown, key)) is False
+        return None
+    return matches(shown, key, positive_domains(shown, key))
 
 
 def positive_domains(*expressions: Expression) -> Domains:
@@ -110,8 +122,24 @@ def _is_not_root(expression: Expression, key: Expression, margin: Decimal) -> bo
         return False
     (name,) = expression.variables
     exact = value_at(expression, {name: root})
-    if exact is None or abs(exact) < Decimal("1e-20"):
+    if exact is None or abs(exact) < _NEGLIGIBLE:
         return False
     below = value_at(expression, {name: root - margin})
     above = value_at(expression, {name: root + margin})
     return below is not None and above is not None and below * above > 0
+
+
+def _is_only_root(expression: Expression, key: Expression) -> bool:
+    """Return whether the expression is a sloping line through `key`. Any other may have further roots."""
+    root = _constant(key)
+    if root is None or len(expression.variables) != 1:
+        return False
+    (name,) = expression.variables
+    slope = value_at(expression, {name: root + 1})
+    if slope is None or abs(slope) < _NEGLIGIBLE:
+        return False
+    for offset in (0, -1, 7, -13, 1009, -1013):
+        value = value_at(expression, {name: root + offset})
+        if value is None or abs(value - slope * offset) > _NEGLIGIBLE * max(1, abs(value)):
+            return False
+    return True
