@@ -11,7 +11,7 @@ from lms_desktop.views.widgets.common import Banner, vbox
 from lms_desktop.views.widgets.dialogs import check_box
 
 
-class _Choice(QWidget):
+class _FileChoice(QWidget):
     """Names some files' hidden content, with a box that includes it."""
 
     def __init__(self, name: str, text: str, default_outcome: str, default_tone: str) -> None:
@@ -61,13 +61,13 @@ class HiddenContentField(QWidget):
 
     def __init__(self, name: str) -> None:
         super().__init__()
-        self._removable = _Choice(
+        self._removable = _FileChoice(
             f"{name}.include_hidden",
             _("Include this in the students' copy"),
             _("Students get a copy without this. Your original is kept beside it, as a Staff only item."),
             "accent",
         )
-        self._fixed = _Choice(
+        self._fixed = _FileChoice(
             f"{name}.accept_hidden",
             _("Give it to students as it is"),
             _("Hidden content cannot be left out of this file. Remove it yourself, or tick the box."),
