@@ -65,6 +65,7 @@ class WorkerConfig(Record):
         public: With `secret`, the CURVE key pair generated for this worker.
         folder: The tutor's data folder.
         light: Run without a language model, even if one is installed.
+        release: The node's release. An installer replaces the programs before it restarts the node.
     """
 
     port: int
@@ -73,6 +74,7 @@ class WorkerConfig(Record):
     secret: bytes
     folder: str
     light: bool
+    release: str
 
 
 class TutorMessage(Record, tag=True):

@@ -10,14 +10,18 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import msgspec
 import pytest
 import zmq
 
 from lms_desktop import __version__
 from lms_desktop.client.connection.node_client import NodeClient, version_mismatch_notice
 from lms_desktop.client.errors import IncompatibleNodeError
+from lms_desktop.client.machines.diagnostics import Health
 from lms_desktop.config import PROVISIONING_FILE
+from lms_desktop.doctor.checks import run_checks
 from lms_desktop.node.machine import identity
+from lms_desktop.protocol.tutor import WorkerConfig
 from lms_desktop.system.logs import LOG_FOLDER, NODE_LOG
 from tests.node.launcher import node_command
 from tests.node.processes import NodeProcess, process_cluster
@@ -160,6 +164,29 @@ def test_app_with_other_version_connects_or_reports_incompatibility(tmp_path: Pa
         finally:
             node.terminate()
             node.communicate(timeout=WAIT_S)
+
+
+def test_doctor_names_a_service_of_another_release(tmp_path: Path) -> None:
+    arguments = ("--data", str(tmp_path), "--host", "127.0.0.1", "--port", "0", "--files-port", "0")
+    node = run(*arguments, program=node_command(version="9.9.9"))
+    try:
+        until((tmp_path / "link.json").exists)
+        faults = [finding for finding in run_checks(tmp_path) if finding.state is Health.FAULT]
+    finally:
+        node.terminate()
+        node.communicate(timeout=WAIT_S)
+
+    assert [finding.area for finding in faults] == ["version"]
+
+
+def test_tutor_worker_refuses_a_node_of_another_release(tmp_path: Path) -> None:
+    config = WorkerConfig(1, b"", b"", b"", str(tmp_path), light=True, release="9.9.9")
+    command = (sys.executable, "-m", "lms_desktop", "tutor", "worker")
+
+    worker = subprocess.run(command, input=msgspec.json.encode(config) + b"\n", capture_output=True)
+
+    assert worker.returncode == 1
+    assert b"Restart its service" in worker.stderr
 
 
 @pytest.mark.skipif(not hasattr(os, "geteuid") or os.geteuid() != 0, reason="needs root to switch accounts")

@@ -18,6 +18,7 @@ import msgspec
 import psutil
 import zmq
 
+from lms_desktop import __version__
 from lms_desktop.node.transport.authenticator import WORKER_DOMAIN, Authenticator
 from lms_desktop.node.transport.sockets import (
     ConnectionLimits,
@@ -88,6 +89,7 @@ class WorkerProcess:
             self._keys.seed,
             str(folder),
             light,
+            __version__,
         )
         try:
             self._process = start_subprocess(

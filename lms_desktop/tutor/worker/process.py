@@ -17,6 +17,7 @@ import msgspec
 import psutil
 import zmq
 
+from lms_desktop import __version__
 from lms_desktop.protocol.tutor import (
     FAULT_PREFIX,
     MAX_FRAME_BYTES,
@@ -188,6 +189,9 @@ def main(arguments: Sequence[str]) -> int:
         failure.exc_type, failure.exc_value, failure.exc_traceback
     )
     config = msgspec.json.decode(_read_config_line(), type=WorkerConfig)
+    if config.release != __version__:
+        print(f"{FAULT_PREFIX}LMS Desktop was updated. Restart its service.", file=sys.stderr, flush=True)
+        return 1
     exit_with_parent(0)
     try:
         worker = Worker(config)

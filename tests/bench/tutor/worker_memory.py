@@ -15,6 +15,7 @@ import msgspec
 import psutil
 import zmq
 
+from lms_desktop import __version__
 from lms_desktop.protocol.tutor import (
     MAX_FRAME_BYTES,
     SAMPLE_COURSE,
@@ -43,7 +44,9 @@ def measure(quick: bool) -> Mapping[str, float]:
         node.curve_server = True
         node.rcvtimeo = TIMEOUT_MS
         port = node.bind_to_random_port("tcp://127.0.0.1")
-        config = WorkerConfig(port, node_public, *zmq.curve_keypair(), folder, light=False)
+        config = WorkerConfig(
+            port, node_public, *zmq.curve_keypair(), folder, light=False, release=__version__
+        )
         command = (sys.executable, "-m", "lms_desktop", "tutor", "worker")
         environment = {**os.environ, "LMS_DESKTOP_ENCODER": "auto"}
         with psutil.Popen(command, stdin=subprocess.PIPE, env=environment) as worker:
