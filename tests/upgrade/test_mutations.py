@@ -56,7 +56,7 @@ FAULTS = {
     "sync overwrites an edit": (*FOLDER, "filesystem.replace(path, copy)", "pass"),
     "restore loses the current version": (*RESTORE, "await self.sync(checkpoint=True)", "pass"),
     "restore saves no checkpoint": (*RESTORE, "await self.sync(checkpoint=True)", "await self.sync()"),
-    "guests are durable": (*REPLICAS, "len(holders & self._persistent)", "len(holders)"),
+    "guests are durable": (*REPLICAS, "_holders(replication) & self._persistent", "_holders(replication)"),
     "one copy is durable": (*REPLICAS, "self._persistent) >= required", "self._persistent) >= 1"),
     "transferred grade is penalised twice": (
         "client/gradebook/grade_transfers.py",
