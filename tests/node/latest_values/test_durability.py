@@ -335,6 +335,15 @@ def test_confirmed_values_raise_no_alarm_when_workstations_start_first(network: 
     assert count_unconfirmed(network.store_path(5)) == 0
 
 
+def test_save_that_is_repeated_after_a_restart_still_gets_a_second_copy(network: Network) -> None:
+    network.start(5)
+    assert network.put(5, ttl_s=KEEP_TTL_S).durable
+    network.replies = dict(STORAGE_OFF)
+    network.run(network.boot(5))
+    network.run(eventually(lambda: network.services[5]._replicator._pending))
+    assert network.put(5, ttl_s=KEEP_TTL_S).copies == 2
+
+
 def test_value_that_a_storage_node_knows_to_be_erased_stops_counting(network: Network) -> None:
     network.start(4)
     network.replies = dict(STORAGE_OFF)

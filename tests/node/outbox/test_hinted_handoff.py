@@ -12,6 +12,7 @@ from lms_desktop.node.errors import DiskFullError, PeerError
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.outbox import hinted_handoff
 from lms_desktop.node.outbox.outbox import Outbox
+from lms_desktop.node.recovery.archive import count_unsynced_work
 from lms_desktop.protocol.local import ItemChanged
 from lms_desktop.protocol.peers import StoreHandoff
 from lms_desktop.school.machines.lifecycle import Void
@@ -147,6 +148,16 @@ async def test_item_and_byte_limits_are_enforced(
             await assert_rejected("busy", hand_off(nodes, envelope, manifest=name))
         assert len(held(nodes)) == 1
         assert await hand_off(nodes, envelope, manifest=name)
+
+
+@async_test
+async def test_held_item_counts_as_unsynced_work(tmp_path: Path) -> None:
+    async with without_quorum(tmp_path) as nodes:
+        holder = nodes.running[HOLDER]
+        assert await hand_off(
+            nodes, small_command(nodes.school, nodes.school.new_session(nodes.school.alice))
+        )
+        assert (holder.work.unsynced_count(), count_unsynced_work(holder.outbox.folder)) == (1, 1)
 
 
 @async_test

@@ -37,6 +37,19 @@ def test_header_says_whether_the_laptop_is_ready(open_app: Callable[..., Actor])
     assert f"last synced a change on {last_synced}" in shell.status_banner.text()
 
 
+def test_work_outside_the_outbox_is_not_shown_as_synced(open_app: Callable[..., Actor]) -> None:
+    omar = open_app("A").sign_in("omar")
+    status = omar.run(omar.school.nodes[0].status())
+    with patch.object(Session, "status", return_value=replace(status, unsynced=2)):
+        omar.window.shell.refresh_status()
+        omar.wait_until(lambda: omar.window.shell.status.text().strip() == "Syncing ...")
+        omar.press("header.status", settle=False)
+        omar.wait_for_text("2 items have not synced yet.")
+        dialog = omar.dialog("waiting")
+        assert "All work synced" not in omar.visible_text(dialog)
+        dialog.reject()
+
+
 def test_staff_are_not_told_to_keep_the_only_computer_on(run: Runner) -> None:
     with patch.object(unsynced_banner, "WARNING_DELAY_MS", 0):
         banner = unsynced_banner.UnsyncedWorkBanner()
