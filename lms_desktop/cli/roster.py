@@ -257,6 +257,7 @@ async def _preview(session: Session, options: argparse.Namespace) -> RosterPlan:
         raise InvalidInputError(plan.refusal, hint=hint)
     if plan.needs_role:
         raise InvalidInputError(_("Some new people have no role in the file. Choose one with --role."))
+    plan.warnings.extend(table.describe_hidden())
     ignored = ignored_columns(table, mapping)
     titles = [
         table.column_title(column) for column in ignored if table.headings[column].casefold() not in columns

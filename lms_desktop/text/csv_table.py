@@ -3,7 +3,8 @@
 import csv
 import io
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from itertools import islice
 from typing import Any, Final
 
 from lms_desktop.i18n import _
@@ -13,6 +14,10 @@ MAX_BYTES: Final = 4_000_000
 SAMPLE_CHARS: Final = 20_000  # used to detect the delimiter
 _DELIMITERS: Final = "\t;,"
 _NO_DELIMITER: Final = "\x1f"  # never occurs in text, so each line is one cell
+_TITLE_ROWS: Final = 30
+
+HeadingTest = Callable[[list[str]], bool]
+"""Returns whether a row has the headings that the caller expects."""
 
 
 class CsvFormatError(ValueError):
@@ -109,18 +114,31 @@ def find_csv_encoding(data: bytes) -> str:
     return encoding
 
 
-def csv_reader(text: str, *, has_header: bool = False) -> Any:
+def csv_reader(text: str, *, has_header: bool = False, is_heading: HeadingTest | None = None) -> Any:
     """Return a strict `csv.reader` that uses the detected delimiter.
 
     Args:
         text: An Excel ``sep=;`` directive on the first line sets the delimiter and is read as a blank row.
         has_header: Treat the file as a single column if its first line has no delimiter.
+        is_heading: A delimiter that splits an early line into headings wins, even below a title.
     """
     text = re.sub(r"\A#TYPE [\w.]+", "", text)  # Windows PowerShell's Export-Csv starts with this line.
     directive = re.match(r"""\s*"?sep=([,;\t|])"?[,;\t|]*(?=\r|\n)""", text, re.IGNORECASE)
-    delimiter = directive[1] if directive else _detect_delimiter(text, has_header)
+    if directive:
+        delimiter = directive[1]
+    else:
+        delimiter = _detect_delimiter(text, has_header)
+        if is_heading is not None:
+            choices = (each for each in (delimiter, *_DELIMITERS) if _gives_headings(text, each, is_heading))
+            delimiter = next(choices, delimiter)
     rest = text[directive.end() :] if directive else text
     return csv.reader(io.StringIO(rest, newline=""), delimiter=delimiter, strict=True)
+
+
+def _gives_headings(text: str, delimiter: str, is_heading: HeadingTest) -> bool:
+    rows = csv.reader(io.StringIO(text[:SAMPLE_CHARS], newline=""), delimiter=delimiter)
+    filled = ([cell.strip() for cell in row] for row in rows if any(row))
+    return any(len(row) > 1 and is_heading(row) for row in islice(filled, _TITLE_ROWS))
 
 
 def _detect_delimiter(text: str, has_header: bool) -> str:

@@ -71,10 +71,15 @@ def edit(room: Classroom, *, rescale: bool = False, **fields: Any) -> None:
     )
 
 
+def scored(score: int) -> dict[str, Any]:
+    """Return results whose one test is worth the assignment's points."""
+    return {"tests": [{"score": score, "max_score": 20}]}
+
+
 def score_everyone(room: Classroom, score: int = 7) -> None:
     for student in room.students:
         hand_in(room, student)
-        write_results(RESULTS, student.person.username, 1, {"score": score})
+        write_results(RESULTS, student.person.username, 1, scored(score))
 
 
 def test_a_csv_file_returns_scores_for_the_downloaded_versions(shell: Shell) -> None:
@@ -134,13 +139,13 @@ def test_bad_results_leave_only_that_student_ungraded(shell: Shell) -> None:
     for results in ("", "{", {"score": 20.01}, {"score": -1}):
         write_results(RESULTS, "yusuf", 1, results)
         assert states(shell, status=9)["yusuf"] == "rejected"
-    write_results(RESULTS, "yusuf", 1, {"score": 5})
+    write_results(RESULTS, "yusuf", 1, scored(5))
     hand_in(room, room.students[1], text="resubmitted during the run")
     assert states(shell, status=9)["yusuf"] == "rejected"
     assert drafts(room) == {"mia": 700}
 
-    write_results(RESULTS, "yusuf", 2, {"score": 5})
-    write_results(RESULTS, "mia", 1, {"score": 8})
+    write_results(RESULTS, "yusuf", 2, scored(5))
+    write_results(RESULTS, "mia", 1, scored(8))
     asyncio.run(course.unenrol(room.instructor, course=room.course, student=room.students[0].person.number))
     assert states(shell, status=9) == {"mia": "rejected", "yusuf": "saved"}
 
@@ -158,12 +163,12 @@ def test_a_persons_grade_is_neither_replaced_nor_released(shell: Shell) -> None:
     )
 
     hand_in(room, mia, text="better")
-    write_results(RESULTS, "mia", 2, {"score": 9})
+    write_results(RESULTS, "mia", 2, scored(9))
     mark(room, rows(room)["yusuf"], None)
     assert states(shell) == {"mia": "saved", "yusuf": "saved"}
     mark(room, rows(room)["mia"], 900, "Checked")
     hand_in(room, mia, text="best")
-    write_results(RESULTS, "mia", 3, {"score": 20})
+    write_results(RESULTS, "mia", 3, scored(20))
     assert states(shell, "--release")["mia"] == "kept"
     assert drafts(room) == {"mia": 900, "yusuf": 700}
 
@@ -197,7 +202,7 @@ def test_a_release_leaves_a_persons_annotations_and_conflicts_to_staff(shell: Sh
         await store.send()
 
     asyncio.run(annotate())
-    write_results(RESULTS, "yusuf", 1, {"score": 8})
+    write_results(RESULTS, "yusuf", 1, scored(8))
     assert states(shell, "--release", status=9) == {"mia": "unchanged", "yusuf": "kept"}
     assert [seen_by(room, student) for student in room.students] == [None, None]
 
@@ -211,12 +216,12 @@ def test_the_grade_that_a_former_partner_gets_back_is_still_a_persons(shell: She
     hand_in(room, mia)
     asyncio.run(name_partner(mia, assignment=room.assignment, student=yusuf.person.number))
     asyncio.run(confirm_partner(room.instructor, rows(room)["mia"], yusuf.person.number))
-    write_results(RESULTS, "mia", 1, {"score": 7})
+    write_results(RESULTS, "mia", 1, scored(7))
     states(shell)
     assert drafts(room) == {"mia": 700, "yusuf": 700}
     asyncio.run(remove_partner(room.instructor, rows(room)["mia"], yusuf.person.number))
     hand_in(room, yusuf)
-    write_results(RESULTS, "yusuf", 1, {"score": 9})
+    write_results(RESULTS, "yusuf", 1, scored(9))
     assert states(shell)["yusuf"] == "kept"
 
 
@@ -279,9 +284,10 @@ def test_a_total_that_adds_up_the_tests_has_their_scale(shell: Shell) -> None:
     tests = [{"score": 0.1, "max_score": 50}, {"score": 0.2, "max_score": 50}]
     write_results(RESULTS, "mia", 1, {"score": 0.1 + 0.2, "tests": tests})  # as gradescope-utils writes it
     write_results(RESULTS, "yusuf", 1, {"score": 0.06, "tests": tests})  # The grader has scaled this one.
-    assert states(shell, status=9) == {"mia": "rejected", "yusuf": "saved"}
+    assert states(shell, status=9) == {"mia": "rejected", "yusuf": "rejected"}
     write_results(RESULTS, "mia", 1, {"score": 0, "tests": [{"score": 0, "max_score": 100}]})
-    states(shell)
+    assert states(shell, status=9) == {"mia": "saved", "yusuf": "rejected"}
+    states(shell, "--out-of", "20")
     assert drafts(room) == {"mia": 0, "yusuf": 6}
 
 

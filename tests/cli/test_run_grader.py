@@ -105,6 +105,7 @@ def run_grader(room: Classroom, *options: str, status: int = 0, wrapper: tuple[s
         COURSE.code,
         str(room.assignment),
         "grader",
+        "--out-of=20",  # unless `options` has another
     ]
     result = subprocess.run(
         [*wrapper, *command, "--work", "work", "--credentials", "instructor", *options],
@@ -237,7 +238,7 @@ def test_a_grader_that_fails_leaves_only_that_student_ungraded(shell: Shell) -> 
         ("main.sh", scoring(0) + "exit 1", "exited with status 1"),
         ("main.sh", "true", "no results"),
         ("main.sh", "echo '{' > results/results.json", "malformed"),
-        ("main.sh", "truncate -s 20M results/results.json", "too large"),
+        ("main.sh", "truncate -s 20M results/results.json", "larger than 10 MB"),
         ("main.sh", scoring(21), "exceeds the maximum"),
         ("../main.sh", scoring(1), "another name"),
     ):

@@ -1,15 +1,23 @@
 """Staff correct how their own spreadsheets are read."""
 
+import re
+import zipfile
 from pathlib import Path
 
+import openpyxl
 from PySide6.QtCore import QPoint, Qt
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
 from lms_desktop.client.cohorts.cohorts import load_cohorts
+from lms_desktop.client.courses.course import add_assignment
+from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.views.grading.grade_import import GradeImportDialog
 from lms_desktop.views.screen.page import Route
+from tests.documents.office_files import zipped
 from tests.support.files.workbooks import write_workbook
 from tests.views.accessibility import find_label_problems
 from tests.views.gradebook_page import mia, omar, select
@@ -27,6 +35,9 @@ def test_a_teacher_pastes_and_imports_her_own_marks(omar, tmp_path: Path) -> Non
     omar.wait_for_text("Choose the column that holds the grades.")
     assert not omar.find("paste_grades.ok").isEnabled()
     choose_role(omar, "paste_grades", 3, "Participation")
+    omar.wait_for_text("Enter what the marks in “CAT 2” are out of.")
+    assert not omar.find("paste_grades.ok").isEnabled()
+    QTest.keyClicks(omar.find("paste_grades.out_of.3"), "10")
     omar.wait_for_text("Grades to change: 1. Skipped because of a problem: 2.")
     omar.find("paste_grades.cells").selectRow(2)
     QTest.keyClick(omar.find("paste_grades.student"), Qt.Key.Key_M)
@@ -36,13 +47,46 @@ def test_a_teacher_pastes_and_imports_her_own_marks(omar, tmp_path: Path) -> Non
     omar.wait_until(lambda: mia(omar).cells[column].latest.points == 900)
 
     item = omar.page.table.rows.book.columns[0]
-    path = write_workbook(tmp_path, {"7B": ["Ann Lee|1"], "7A": ["Surname|Name|Mark", "Larsen|Mia|3"]})
+    path = write_workbook(tmp_path, {"7B": ["Ann Lee|1"], "7A": ["Surname|Name|Points", "Larsen|Mia|3"]})
     GradeImportDialog(omar.page, omar.page.context, item.assignment.assignment, path, lambda: None).open()
     omar.wait_for_text("0 grades will change")
     omar.find("grade_import.sheet").setCurrentText("7A")
     omar.wait_for_text("1 grade will change")
     omar.press("grade_import.ok")
     omar.wait_until(lambda: mia(omar).cells[0].latest.points == 300)
+
+
+def test_a_workbook_with_formulas_out_of_20_becomes_grades_out_of_100(omar, run, tmp_path: Path) -> None:
+    session = omar.page.session
+    content = Assignment("Oral", "", None, NO_DUE_DATE, session.zone, 100_00)
+    course_id = omar.page.table.rows.book.course.course
+    assignment = run(add_assignment(session, course=course_id, content=content)).record_id
+    book = openpyxl.Workbook()
+    for row in (["Oral exam"], ["Name", "Mark /20"], ["Mia Larsen", "=50/3"], ["Yusuf Demir", "=54/3"]):
+        book.active.append(row)
+    book.save(path := tmp_path / "oral.xlsx")
+    with zipfile.ZipFile(path) as saved:
+        parts = {name: _with_saved_results(saved.read(name)) for name in saved.namelist()}
+    path.write_bytes(zipped(parts))
+
+    dialog = GradeImportDialog(omar.page, omar.page.context, assignment, path, lambda: None)
+    dialog.open()
+    omar.wait_for_text("Choose the column that holds the grades.")
+    choose_role(omar, "grade_import", 1, "Points")
+    omar.wait_for_text("2 grades will change")
+    assert omar.find("grade_import.out_of.1").text() == "20"
+    assert [row.cells[2] for row in dialog.lines.rows] == ["16.67 / 20 → 83.33 / 100", "18 / 20 → 90 / 100"]
+    assert find_label_problems(dialog) == []
+    omar.press("grade_import.ok")
+    omar.wait_until_closed("grade_import")
+    rows = run(load_grading_list(session, assignment=assignment)).rows
+    assert [row.saved_grade.points for row in rows if row.saved_grade] == [8333, 9000]
+
+
+def _with_saved_results(part: bytes) -> bytes:
+    """Store each formula's result, as Excel does and openpyxl does not."""
+    formula = rb"<f>(\d+)/3</f><v ?(?:/>|></v>)"
+    return re.sub(formula, lambda match: b"<f>%s/3</f><v>%r</v>" % (match[1], int(match[1]) / 3), part)
 
 
 def test_an_xls_class_list_becomes_a_class(open_app, run) -> None:

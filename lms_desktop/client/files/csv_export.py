@@ -62,11 +62,6 @@ def formula_escapes(delimiter: str) -> re.Pattern[str]:
     return re.compile(f"{_cell_start_pattern(delimiter)}'{_FORMULA_START}")
 
 
-def unescape_formula(cell: str) -> str:
-    """Remove the formula escapes from one cell of a file that was written with either delimiter."""
-    return re.sub(rf"(?:\A|(?<=[,;]))'{_FORMULA_START}", "", cell)
-
-
 async def save_csv(path: Path, headings: Sequence[str], rows: Iterable[Sequence[Cell]]) -> Path:
     """Write a CSV file atomically and return its path. Raises `FileWriteError` on an I/O error."""
     return await asyncio.to_thread(lambda: write_file(path, encode_csv(headings, rows)))

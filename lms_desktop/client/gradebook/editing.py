@@ -36,6 +36,9 @@ from lms_desktop.school.grading.grades import list_grades_by_id
 
 MAX_CONCURRENT_EXEMPTIONS = 32
 
+PointsReader = Callable[[str], int]
+"""Returns the hundredths of a point that a cell stands for, or raises `InvalidInputError`."""
+
 
 class CellEdit(NamedTuple):
     """Text that was typed or pasted into one gradebook cell.
@@ -44,6 +47,7 @@ class CellEdit(NamedTuple):
         before: The cell as it was.
         mark: The grade that the text stands for.
         error: Why the text cannot be saved, or "".
+        reading: How a pasted mark was read, such as "18 / 20 → 90 / 100".
     """
 
     student: int
@@ -54,6 +58,7 @@ class CellEdit(NamedTuple):
     mark: GradeMark = GradeMark()
     error: str = ""
     is_undo: bool = False
+    reading: str = ""
 
     def inverse(self, mark: GradeMark) -> "CellEdit":
         """Return the edit that undoes this one, in a cell that showed `mark`."""
@@ -73,11 +78,13 @@ def mark_text(mark: GradeMark) -> str:
     return "" if mark.points is None else format_points(mark.points)
 
 
-def parse_edit(book: Gradebook, line: GradebookLine, column: int, text: str) -> CellEdit:
+def parse_edit(
+    book: Gradebook, line: GradebookLine, column: int, text: str, read_points: PointsReader | None = None
+) -> CellEdit:
     """Parse the text of a cell: points, Complete, Incomplete, EX (exempt) or a blank.
 
     The final override takes a percentage or a grade on the course's scale. Invalid text is
-    reported in `CellEdit.error`.
+    reported in `CellEdit.error`. `read_points` replaces the strict reading of a typed number.
     """
     item = book.columns[column]
     text = plain_digits(text).strip()
@@ -85,25 +92,28 @@ def parse_edit(book: Gradebook, line: GradebookLine, column: int, text: str) -> 
     if not book.can_edit(item):
         return edit._replace(error=_("You cannot change this column."))
     try:
-        return edit._replace(mark=parse_mark(book, item, text))
+        return edit._replace(mark=parse_mark(book, item, text, read_points))
     except InvalidInputError as error:
         return edit._replace(error=f"{error.message} {error.hint}")
 
 
-def parse_mark(book: Gradebook, item: GradeItem, text: str) -> GradeMark:
+def parse_mark(
+    book: Gradebook, item: GradeItem, text: str, read_points: PointsReader | None = None
+) -> GradeMark:
     """Return the grade that a cell's text stands for, or raise `InvalidInputError`. See `parse_edit`."""
     if item.is_override:
         for step in book.scheme.scale:
             if fold_scale_label(step.label) == fold_scale_label(text):
                 return GradeMark(step.minimum)
-        text = text.removesuffix("%")
     elif text.upper() == EXEMPT_MARKER:
         return GradeMark(exempt=True)
     elif text and item.grading is GradingType.COMPLETION:
         for word, points in ((_("Complete"), item.points), (_("Incomplete"), 0)):
             if word.casefold().startswith(text.casefold()):
                 return GradeMark(points)
-    return GradeMark(parse_points(text, maximum=item.points))
+    if text and read_points is not None:
+        return GradeMark(read_points(text))
+    return GradeMark(parse_points(text.removesuffix("%") if item.is_override else text, maximum=item.points))
 
 
 def immediate_edits(edits: Sequence[CellEdit]) -> list[changes.Edit]:

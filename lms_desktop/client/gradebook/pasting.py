@@ -1,21 +1,25 @@
 """Maps cells that were copied from a spreadsheet onto the gradebook."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.editing import CellEdit, parse_edit, parse_mark
+from lms_desktop.client.grading.marks import PERCENT, read_mark
+from lms_desktop.client.grading.offline.column_scales import ColumnScale, is_maximum_row
 from lms_desktop.client.grading.offline.grade_sheets import (
     GradeSheetMatcher,
     RosterIds,
     StudentRow,
     has_student_columns,
-    item_headings,
     may_be_numbering,
 )
 from lms_desktop.client.tables.reader import read_pasted
 from lms_desktop.client.tables.sheet import Sheet, join_cells
 from lms_desktop.i18n import _
+from lms_desktop.school.limits import MAX_POINTS
 
 MAX_QUOTED_LENGTH = 60
 
@@ -29,12 +33,14 @@ class PastePlan:
         edits: One for each non-blank cell in a column of grades.
         matches: The name of each line's student.
         warning: Says that the rows are taken in order, or why they cannot be.
+        scales: One for each column of grades.
     """
 
     sheet: Sheet
     edits: list[CellEdit] = field(default_factory=list)
     matches: dict[int, str] = field(default_factory=dict)
     warning: str = ""
+    scales: Sequence[ColumnScale] = ()
 
 
 class GradePaste:
@@ -57,10 +63,7 @@ class GradePaste:
         self._matcher = GradeSheetMatcher(
             book.lines,
             ids,
-            headings={
-                role: item_headings(item.title, item.points)
-                for role, item in zip(self.columns, book.columns, strict=True)
-            },
+            headings={role: [item.title] for role, item in zip(self.columns, book.columns, strict=True)},
             in_order=list(self.columns)[column:],
             is_grade=lambda cell: any(self._is_grade(item, cell) for item in items),
         )
@@ -68,9 +71,15 @@ class GradePaste:
         if not self.sheet.cells:
             raise InvalidInputError(_("The clipboard does not contain spreadsheet cells."))
 
-    def _is_grade(self, item: GradeItem, text: str) -> bool:
+    def _is_grade(self, item: GradeItem, text: str, out_of: int | None = None) -> bool:
+        possible, limit = _range_of(item)
         try:
-            parse_mark(self.book, item, text)
+            parse_mark(
+                self.book,
+                item,
+                text,
+                lambda cell: read_mark(cell).points(out_of or possible, possible, limit),
+            )
         except InvalidInputError:
             return False
         return True
@@ -82,7 +91,7 @@ class GradePaste:
         is_positional = sheet.roles is None and not (sheet.has_headings or has_student_columns(suggested))
         if is_positional and len(sheet.headings) > 1 and (sheet.people or not plan.matches):
             # These cells are not only grades. A list number must not become one once the student is chosen.
-            return replace(plan, sheet=replace(sheet, roles={}), edits=[])
+            return replace(plan, sheet=replace(sheet, roles={}), edits=[], scales=())
         return plan
 
     def _match(self, sheet: Sheet) -> PastePlan:
@@ -91,39 +100,51 @@ class GradePaste:
             for role, held in (sheet.roles or {}).items()
             if held and role in self.columns
         }
+        scales = {source: self._scale(sheet, target) for source, target in targets.items()}
         warning = ""
         if has_student_columns(sheet) or sheet.people:
             rows = self._matcher.match_rows(sheet)
         else:
             try:
-                self._require_only_grades(sheet, targets)
+                self._require_only_grades(sheet, targets, scales)
                 rows = self._match_in_order(sheet)
             except InvalidInputError as error:
-                return PastePlan(sheet, warning=f"{error.message} {error.hint}")
+                return PastePlan(sheet, warning=f"{error.message} {error.hint}", scales=list(scales.values()))
             warning = _(
                 "No names were copied, so the grades follow the gradebook's row order. Check each student."
             )
         edits = [
-            self._edit(row, target, row.cells[source])
+            self._edit(row, target, scales[source])
             for row in rows
             for source, target in targets.items()
             if join_cells(row.cells, [source])
+            and not (row.line in sheet.left_out and is_maximum_row(row.cells))
         ]
-        return PastePlan(sheet, edits, {row.line: row.student.name for row in rows if row.student}, warning)
+        matches = {row.line: row.student.name for row in rows if row.student}
+        return PastePlan(sheet, edits, matches, warning, list(scales.values()))
 
-    def _edit(self, row: StudentRow[GradebookLine], column: int, text: str) -> CellEdit:
+    def _scale(self, sheet: Sheet, column: int) -> ColumnScale:
+        possible, limit = _range_of(self.book.columns[column])
+        return replace(self._matcher.scale(sheet, str(column), possible), limit=limit)
+
+    def _edit(self, row: StudentRow[GradebookLine], column: int, scale: ColumnScale) -> CellEdit:
+        text = row.cells[scale.column]
         if row.student is None:
             return CellEdit(0, row.label, self.book.columns[column], text, error=row.problem)
-        return parse_edit(self.book, row.student, column, text)
+        edit = parse_edit(self.book, row.student, column, text, partial(scale.read, row.line))
+        return edit._replace(reading=scale.describe(row.line, text))
 
-    def _require_only_grades(self, sheet: Sheet, targets: dict[int, int]) -> None:
+    def _require_only_grades(
+        self, sheet: Sheet, targets: dict[int, int], scales: dict[int, ColumnScale]
+    ) -> None:
         """Refuse row order if any cell might say whose row it is, even in a column that is not imported."""
         hint = _("Choose the column of names or IDs, or leave out the rows that have no grade.")
         filled = [source for source in range(len(sheet.headings)) if sheet.values(source)]
         for source in filled:
             item = self.book.columns[targets.get(source, self._column)]
+            out_of = (scales[source].out_of or MAX_POINTS) if source in scales else None
             for text in sheet.values(source):
-                if not self._is_grade(item, text):
+                if not self._is_grade(item, text, out_of):
                     message = _("“{text}” is neither a student nor a grade for “{title}”.")
                     raise InvalidInputError(
                         message.format(text=text[:MAX_QUOTED_LENGTH], title=item.title), hint=hint
@@ -149,6 +170,11 @@ class GradePaste:
         if any(line not in students for line, _cells in sheet.included_rows):
             raise _does_not_fit()
         return [StudentRow(line, cells, "", students[line]) for line, cells in sheet.included_rows]
+
+
+def _range_of(item: GradeItem) -> tuple[int, int | None]:
+    """Return an item's full score and any higher limit. A final override can exceed 100%."""
+    return (PERCENT, item.points) if item.is_override else (item.points, None)
 
 
 def _does_not_fit() -> InvalidInputError:

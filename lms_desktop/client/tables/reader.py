@@ -6,15 +6,16 @@ import re
 import zipfile
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from itertools import islice
+from dataclasses import replace
 from pathlib import Path
 
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, file_read_error
 from lms_desktop.client.files.csv_export import formula_escapes
+from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.tables.sheet import HEADING_SEARCH_ROWS, MAX_COLUMNS, MAX_ROWS, Sheet, fill_down
 from lms_desktop.documents.office.conversion import OLE_SIGNATURE, NumberedRow, read_cells
 from lms_desktop.i18n import N_, _
-from lms_desktop.text.csv_table import CsvFormatError, csv_reader, find_csv_encoding, number_rows
+from lms_desktop.text.csv_table import CsvFormatError, HeadingTest, csv_reader, find_csv_encoding, number_rows
 from lms_desktop.text.encoding import decode_bytes, decode_text
 
 MAX_FILE_BYTES = 20_000_000
@@ -95,11 +96,14 @@ def open_zip(data: bytes) -> Iterator[zipfile.ZipFile]:
         raise CsvFormatError(_(_DAMAGED)) from error
 
 
-def read_sheets(name: str, data: bytes, script: str = "") -> list[Sheet]:
+def read_sheets(
+    name: str, data: bytes, script: str = "", is_heading: HeadingTest | None = None
+) -> list[Sheet]:
     """Return a file's visible, non-blank sheets. There is at least one, and none has headings yet.
 
     A CSV file that is not Unicode gives one sheet for each encoding that it could have, for the user to
     choose from. The detected one comes first, and then those for `script` (ISO 15924).
+    `is_heading` helps to find the delimiter of a CSV file that starts with a title.
 
     Raises:
         CsvFormatError: The file is damaged, empty, too large, in another format or has a password.
@@ -110,10 +114,41 @@ def read_sheets(name: str, data: bytes, script: str = "") -> list[Sheet]:
     elif data.startswith(OLE_SIGNATURE) or _is_html(name, data):
         sheets = list(_read_workbook(data))
     else:
-        sheets = _read_csv(name, data, script)
+        sheets = _read_csv(name, data, script, is_heading)
     if not any(sheet.cells for sheet in sheets):
-        raise CsvFormatError(_("The file is empty. It needs one row for each person."))
+        raise CsvFormatError(_("The file is empty."))
     return [sheet for sheet in sheets if sheet.cells]
+
+
+def read_table(path: Path, is_heading: HeadingTest, script: str = "") -> Sheet | None:
+    """Return a file's table with the expected headings, if it has one, for an import that offers no choices.
+
+    Hidden columns are blank. The caller reports `Sheet.describe_hidden`.
+
+    Raises:
+        InvalidFileError: As for `read_sheets`, or several sheets have such a table.
+    """
+    with open_table_file(path) as data:
+        sheets = read_sheets(path.name, data, script, is_heading)
+        if sheets[0].is_encoding_uncertain:
+            del sheets[1:]
+        headed = (_with_known_headings(sheet.without_hidden_columns(), is_heading) for sheet in sheets)
+        tables = [sheet for sheet in headed if sheet.has_headings]
+        if len(tables) > 1:
+            message = _("Several sheets have these headings: {names}. Save the one to import on its own.")
+            raise CsvFormatError(message.format(names=summarize_names([table.title for table in tables])))
+    if not tables:
+        return None
+    (table,) = tables
+    others = (sheet.title for sheet in sheets if sheet.title != table.title)
+    return replace(table, skipped_sheets=(*table.skipped_sheets, *others))
+
+
+def _with_known_headings(sheet: Sheet, is_heading: HeadingTest) -> Sheet:
+    for line, cells in sheet.cells[:HEADING_SEARCH_ROWS]:
+        if is_heading(cells):
+            return sheet.with_headings_around(line)
+    return sheet
 
 
 def _is_html(name: str, data: bytes) -> bool:
@@ -128,44 +163,61 @@ def _read_workbook(data: bytes) -> Iterator[Sheet]:
     if result.problem:
         too_large = N_("The workbook is too large or damaged. Copy the list into a new workbook.")
         raise CsvFormatError(_(_WORKBOOK_PROBLEMS.get(result.problem, too_large)))
-    for number, sheet in enumerate(result.worksheets[:MAX_SHEETS], 1):
+    visible = [sheet for sheet in result.worksheets if not sheet.is_hidden]
+    if sum(bool(sheet.rows) for sheet in visible) > MAX_SHEETS:
+        message = _("The file has more than {n} sheets. Copy the list into a new workbook.")
+        raise CsvFormatError(message.format(n=MAX_SHEETS))
+    hidden_sheets = tuple(sheet.title for sheet in result.worksheets if sheet.is_hidden)
+    for number, sheet in enumerate(visible, 1):
         fill_down(sheet.rows, sheet.merged)
-        title = sheet.title or _("Table {number}").format(number=number)
-        yield Sheet(title, limit_rows(sheet.rows), sheet.merged, left_out=sheet.summary_lines)
+        hidden_lines = sheet.hidden_lines.intersection(line for line, _cells in sheet.rows)
+        filled = {column for _line, cells in sheet.rows for column, cell in enumerate(cells) if cell}
+        yield Sheet(
+            sheet.title or _("Table {number}").format(number=number),
+            limit_rows(sheet.rows),
+            sheet.merged,
+            left_out=sheet.summary_lines | hidden_lines,
+            hidden_lines=hidden_lines,
+            hidden_columns=sheet.hidden_columns & filled,
+            skipped_sheets=hidden_sheets,
+        )
 
 
 def limit_rows(source: Iterable[NumberedRow]) -> tuple[NumberedRow, ...]:
-    """Return the rows' first `MAX_COLUMNS` cells. Raises `CsvFormatError` if there are too many rows."""
-    limit = MAX_ROWS + HEADING_SEARCH_ROWS
-    rows = tuple((line, cells[:MAX_COLUMNS]) for line, cells in islice(source, limit + 1))
-    if len(rows) > limit:
-        raise CsvFormatError(
-            _("The file has more than {n} rows. Import a few classes at a time.").format(n=MAX_ROWS)
-        )
-    return rows
+    """Collect rows. Raises `CsvFormatError` as soon as there are too many rows or columns."""
+    rows: list[NumberedRow] = []
+    for line, cells in source:
+        if len(rows) == MAX_ROWS + HEADING_SEARCH_ROWS:
+            message = _("The file has more than {n} rows. Import a few classes at a time.")
+            raise CsvFormatError(message.format(n=MAX_ROWS))
+        if any(cells[MAX_COLUMNS:]):
+            message = _("The file has more than {n} columns. Delete the ones that you do not need.")
+            raise CsvFormatError(message.format(n=MAX_COLUMNS))
+        rows.append((line, cells[:MAX_COLUMNS]))
+    return tuple(rows)
 
 
-def _read_csv(name: str, data: bytes, script: str) -> list[Sheet]:
+def _read_csv(name: str, data: bytes, script: str, is_heading: HeadingTest | None) -> list[Sheet]:
     detected = find_csv_encoding(data)
     if detected not in _LEGACY_ENCODINGS:
-        return [Sheet(name, _parse_csv(decode_bytes(data, detected)))]
+        return [Sheet(name, _parse_csv(decode_bytes(data, detected), is_heading))]
     others = [codec for codec in _LEGACY_ENCODINGS if codec != detected]
     others.sort(key=lambda codec: _LEGACY_ENCODINGS[codec][0] != script)
-    sheets = [_read_in_encoding(data, detected)]
+    sheets = [_read_in_encoding(data, detected, is_heading)]
     for codec in others:
         with suppress(CsvFormatError):  # A wrong double-byte encoding can swallow a quotation mark.
-            sheets.append(_read_in_encoding(data, codec))
+            sheets.append(_read_in_encoding(data, codec, is_heading))
     return sheets
 
 
-def _read_in_encoding(data: bytes, codec: str) -> Sheet:
+def _read_in_encoding(data: bytes, codec: str, is_heading: HeadingTest | None) -> Sheet:
     _script, title = _LEGACY_ENCODINGS[codec]
-    return Sheet(_(title), _parse_csv(decode_bytes(data, codec)), codec=codec)
+    return Sheet(_(title), _parse_csv(decode_bytes(data, codec), is_heading), codec=codec)
 
 
-def _parse_csv(text: str) -> tuple[NumberedRow, ...]:
+def _parse_csv(text: str, is_heading: HeadingTest | None) -> tuple[NumberedRow, ...]:
     """Keep the line breaks within cells, which feedback needs, and undo the escapes of our own exports."""
-    reader = csv_reader(text, has_header=True)
+    reader = csv_reader(text, has_header=True, is_heading=is_heading)
     escapes = formula_escapes(reader.dialect.delimiter)
     return limit_rows(
         (line, [escapes.sub("", cell.strip(" ")).strip(" ") for cell in cells])

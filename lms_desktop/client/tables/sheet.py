@@ -1,12 +1,14 @@
 """A table's cells, and which of its rows are headings or are left out."""
 
 from bisect import bisect_right
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import zip_longest
+from string import ascii_uppercase
 from typing import Self
 
+from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.documents.office.conversion import MergedRange, NumberedRow
 from lms_desktop.i18n import _
 
@@ -15,6 +17,7 @@ MAX_COLUMNS = 200
 HEADING_SEARCH_ROWS = 30
 MAX_HEADING_ROWS = 4
 HEADING_SEPARATOR = " / "
+_NAMES_SHOWN = 6
 
 ColumnRoles = Mapping[str, tuple[int, ...]]
 """The zero-based columns that hold each kind of value. Several columns are joined."""
@@ -31,6 +34,10 @@ class Sheet:
         left_out: The lines that must not be imported.
         roles: The meaning of the columns, or None to have it suggested.
         people: The ID of the person whom the user chose for a line.
+        out_of: What the user typed as the maximum of a column of marks.
+        hidden_lines: The rows that the workbook hides or filters out. They start in `left_out`.
+        hidden_columns: They get no role unless the user chooses one.
+        skipped_sheets: The titles of the workbook's sheets that are not offered.
     """
 
     title: str
@@ -41,6 +48,10 @@ class Sheet:
     left_out: frozenset[int] = frozenset()
     roles: ColumnRoles | None = None
     people: Mapping[int, int] = field(default_factory=dict)
+    out_of: Mapping[int, str] = field(default_factory=dict)
+    hidden_lines: frozenset[int] = frozenset()
+    hidden_columns: frozenset[int] = frozenset()
+    skipped_sheets: tuple[str, ...] = ()
 
     @property
     def has_headings(self) -> bool:
@@ -92,9 +103,30 @@ class Sheet:
         """Return a column's non-blank cells in `included_rows`."""
         return [cells[column] for _line, cells in self.included_rows if column < len(cells) and cells[column]]
 
+    def without_hidden_columns(self) -> Self:
+        """Blank the hidden columns' cells. The other columns keep their numbers."""
+        if not self.hidden_columns:
+            return self
+        cells = tuple(
+            (line, ["" if column in self.hidden_columns else cell for column, cell in enumerate(row)])
+            for line, row in self.cells
+        )
+        return replace(self, cells=cells)
+
+    def describe_hidden(self) -> Iterator[str]:
+        """Yield sentences that name the hidden rows, columns and sheets that are not imported."""
+        if lines := sorted(self.hidden_lines & self.left_out):
+            yield _("Hidden rows are not imported: {names}.").format(names=_summarize(map(str, lines)))
+        used = {column for columns in (self.roles or {}).values() for column in columns}
+        if columns := sorted(self.hidden_columns - used):
+            letters = _summarize(map(_column_letters, columns))
+            yield _("Hidden columns are not imported: {names}.").format(names=letters)
+        if self.skipped_sheets:
+            yield _("Sheets that are not imported: {names}.").format(names=_summarize(self.skipped_sheets))
+
     def with_headings(self, *lines: int) -> Self:
         """Read exactly these lines as the headings, and forget what the columns meant."""
-        return replace(self, heading_lines=tuple(sorted(set(lines))), roles=None)
+        return replace(self, heading_lines=tuple(sorted(set(lines))), roles=None, out_of={})
 
     def with_headings_around(self, *lines: int) -> Self:
         """Like `with_headings`, but include the rows that share merged cells with these lines.
@@ -122,6 +154,16 @@ class Sheet:
         if line in self.heading_lines:
             return self.with_headings(*(number for number in chosen if number < line))
         return self.with_headings_around(line)
+
+
+def _summarize(names: Iterable[str]) -> str:
+    return summarize_names(list(names), shown=_NAMES_SHOWN)
+
+
+def _column_letters(column: int) -> str:
+    """Return what a spreadsheet calls a zero-based column: A to Z, then AA."""
+    rest, letter = divmod(column, len(ascii_uppercase))
+    return (_column_letters(rest - 1) if rest else "") + ascii_uppercase[letter]
 
 
 def join_cells(cells: Sequence[str], columns: Iterable[int]) -> str:

@@ -78,12 +78,17 @@ class Worksheet(NamedTuple):
     Attributes:
         rows: Every non-blank row, in order. All have the same length.
         summary_lines: The rows whose formulas summarise a column, such as =AVERAGE(C2:C30) in C31.
+        hidden_columns: Zero-based. `rows` includes their cells, and those of `hidden_lines`.
+        is_hidden: The whole sheet is, so it has not been read.
     """
 
     title: str
     rows: tuple[NumberedRow, ...]
     merged: tuple[MergedRange, ...]
     summary_lines: frozenset[int] = frozenset()
+    hidden_lines: frozenset[int] = frozenset()
+    hidden_columns: frozenset[int] = frozenset()
+    is_hidden: bool = False
 
 
 class ConversionResult(msgspec.Struct):
@@ -138,7 +143,7 @@ def clean_document(name: str, data: bytes, stop: threading.Event | None = None) 
 
 
 def read_cells(data: bytes) -> ConversionResult:
-    """Read the visible worksheets of an .xlsx, .xls, .ods or HTML file, with their hidden rows. Blocking."""
+    """Read the worksheets of an .xlsx, .xls, .ods or HTML file, with their hidden rows. Blocking."""
     return _run(ConversionRequest("", data, "cells"), CONVERSION_LIMITS, None)
 
 

@@ -51,7 +51,7 @@ def read_sections(package: OfficePackage) -> list[str]:
     """Return the layout text of each slide or sheet, or of a whole text document."""
     match package.format:
         case "xlsx" | "ods":
-            sheets = read_worksheets(package.to_bytes())
+            sheets = [sheet for sheet in read_worksheets(package.to_bytes()) if not sheet.is_hidden]
             return ["\n".join(table_row(cells) for _line, cells in sheet.rows) for sheet in sheets]
         case "pptx":
             roots = [package.follow(slide) for slide in package.main.iterfind("{*}sldIdLst/{*}sldId")]
@@ -64,7 +64,7 @@ def read_sections(package: OfficePackage) -> list[str]:
 
 
 def read_worksheets(data: bytes) -> list[Worksheet]:
-    """Return the visible worksheets of an .xlsx, .xls or .ods file, or the tables of an HTML file.
+    """Return the worksheets of an .xlsx, .xls or .ods file, or the tables of an HTML file.
 
     Raises:
         OfficeError: The file is password-protected, too large or damaged. Damage can also raise anything.

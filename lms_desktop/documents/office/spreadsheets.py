@@ -37,6 +37,7 @@ from lms_desktop.text.html_styles import apply_styles, read_count
 
 MAX_ROWS: Final = 20_000  # per sheet
 MAX_COLUMNS: Final = 200
+"""Of the later columns, one cell per row is kept, so that an import can refuse the sheet."""
 _COLUMN_FORMULA: Final = re.compile(r"[(,;](?P<column>[A-Z]{1,3})\d+:(?P=column)(?P<last>\d+)[,;)]")
 
 _Cell = tuple[int, int, str]
@@ -48,8 +49,8 @@ def _gather_rows(cells: Iterable[_Cell]) -> tuple[NumberedRow, ...]:
     for line, column, text in cells:
         if line not in texts and len(texts) == MAX_ROWS:
             break
-        if text and column < MAX_COLUMNS:
-            texts.setdefault(line, {})[column] = text
+        if text:
+            texts.setdefault(line, {})[min(column, MAX_COLUMNS)] = text
     columns = range(max(map(max, texts.values()), default=-1) + 1)
     return tuple((line, [texts[line].get(column, "") for column in columns]) for line in sorted(texts))
 
@@ -106,10 +107,18 @@ def read_xlsx(data: bytes) -> list[Worksheet]:
         formats = _read_number_formats(archive)
         sheets = []
         for entry, relation in reader.parser.find_sheets():
-            if entry.state == "visible" and relation.Type.endswith("/worksheet"):
+            if not relation.Type.endswith("/worksheet"):
+                continue
+            if entry.state != "visible":
+                sheets.append(_hidden_sheet(entry.name))
+            else:
                 with archive.open(relation.target) as source:
                     sheets.append(_read_sheet(entry.name, _SheetParser(source, reader, formats), formats))
         return sheets
+
+
+def _hidden_sheet(title: str) -> Worksheet:
+    return Worksheet(title, (), (), is_hidden=True)
 
 
 def _read_number_formats(archive: zipfile.ZipFile) -> dict[int, str]:
@@ -143,7 +152,17 @@ def _read_sheet(title: str, parser: _SheetParser, formats: Mapping[int, str]) ->
         MergedRange(area.min_row, area.max_row, area.min_col - 1, area.max_col - 1)
         for area in (parser.merged_cells.mergeCell if parser.merged_cells else ())
     )
-    return Worksheet(title, rows, merged, parser.summaries.lines)
+    hidden_lines = frozenset(int(line) for line, row in parser.row_dimensions.items() if _is_hidden(row))
+    hidden_columns = frozenset(
+        column
+        for span in filter(_is_hidden, parser.column_dimensions.values())
+        for column in range(int(span["min"]) - 1, min(int(span.get("max", span["min"])), MAX_COLUMNS))
+    )
+    return Worksheet(title, rows, merged, parser.summaries.lines, hidden_lines, hidden_columns)
+
+
+def _is_hidden(attributes: Mapping[str, str]) -> bool:
+    return attributes.get("hidden") in ("1", "true")
 
 
 def _cell_text(value: Any, number_format: str) -> str:
@@ -173,7 +192,9 @@ def read_xls(data: bytes) -> list[Worksheet]:
     except Exception as error:  # xlrd raises many types, and has none for a password.
         has_password = is_encrypted_ooxml(data) or "encrypted" in str(error)
         raise OfficeError("password" if has_password else "damaged") from error
-    return [_read_xls_sheet(sheet) for sheet in book.sheets() if sheet.visibility == 0]
+    return [
+        _hidden_sheet(sheet.name) if sheet.visibility else _read_xls_sheet(sheet) for sheet in book.sheets()
+    ]
 
 
 def _read_xls_sheet(sheet: Any) -> Worksheet:
@@ -183,7 +204,13 @@ def _read_xls_sheet(sheet: Any) -> Worksheet:
         for column, cell in enumerate(cells)
     )
     merged = (MergedRange(top + 1, end, left, right - 1) for top, end, left, right in sheet.merged_cells)
-    return Worksheet(sheet.name, rows, tuple(merged))
+    return Worksheet(
+        sheet.name,
+        rows,
+        tuple(merged),
+        hidden_lines=frozenset(index + 1 for index, row in sheet.rowinfo_map.items() if row.hidden),
+        hidden_columns=frozenset(index for index, column in sheet.colinfo_map.items() if column.hidden),
+    )
 
 
 def _xls_text(cell: Any, book: Any) -> str:
@@ -205,13 +232,17 @@ def _xls_text(cell: Any, book: Any) -> str:
 
 def read_ods(package: OfficePackage, read_text: Callable[[Element], str]) -> list[Worksheet]:
     """Read an OpenDocument spreadsheet. `read_text` returns the displayed text of a cell."""
-    tables = package.main.iterchildren("{*}table")
-    visible = (table for table in tables if package.odf_property(table, "display") != "false")
-    return [_read_ods_sheet(table, read_text) for table in visible]
+    return [
+        _hidden_sheet(attribute(table, "name"))
+        if package.odf_property(table, "display") == "false"
+        else _read_ods_sheet(table, read_text)
+        for table in package.main.iterchildren("{*}table")
+    ]
 
 
 def _read_ods_sheet(table: Element, read_text: Callable[[Element], str]) -> Worksheet:
     merged = []
+    hidden_lines: set[int] = set()
     summaries = _ColumnSummaries()
 
     def read_cells() -> Iterator[_Cell]:
@@ -222,16 +253,29 @@ def _read_ods_sheet(table: Element, read_text: Callable[[Element], str]) -> Work
             for columns, cell in column_spans(row):
                 # A cell keeps its content when it is merged into another, but that is not displayed.
                 if cell.tag.endswith("}table-cell") and (text := _ods_text(cell, read_text(cell))):
-                    texts |= dict.fromkeys(columns[:MAX_COLUMNS], text)
+                    texts |= dict.fromkeys(columns[: MAX_COLUMNS + 1], text)
                     summaries.add(lines.start, columns.start, attribute(cell, "formula"))
                     height = int(attribute(cell, "number-rows-spanned", "1"))
                     width = int(attribute(cell, "number-columns-spanned", "1"))
                     merged.extend(_merge(lines.start, columns.start, height, width))
             for line in lines if texts else ():  # a million blank rows are one element
+                if _is_collapsed(row):
+                    hidden_lines.add(line)
                 yield from ((line, column, text) for column, text in texts.items())
 
     rows = _gather_rows(read_cells())
-    return Worksheet(attribute(table, "name"), rows, tuple(merged), summaries.lines)
+    hidden_columns = frozenset(
+        column
+        for columns, element in column_spans(table.iter("{*}table-column"))
+        if _is_collapsed(element)
+        for column in columns[:MAX_COLUMNS]
+    )
+    title = attribute(table, "name")
+    return Worksheet(title, rows, tuple(merged), summaries.lines, frozenset(hidden_lines), hidden_columns)
+
+
+def _is_collapsed(element: Element) -> bool:
+    return attribute(element, "visibility") in ("collapse", "filter")
 
 
 def _ods_text(cell: Element, shown: str) -> str:

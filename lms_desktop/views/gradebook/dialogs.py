@@ -52,7 +52,7 @@ from lms_desktop.views.grade_changes.preview import (
     conflict_banner,
 )
 from lms_desktop.views.gradebook.terms import TermField
-from lms_desktop.views.grading.sheet_preview import GradeSheetPreview
+from lms_desktop.views.grading.sheet_preview import GradeSheetPreview, describe_replaced, list_questions
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.group_filter import add_scope, describe_scope, select_rows
@@ -323,8 +323,8 @@ class PasteGradesDialog(Dialog):
 
     async def _plan(self) -> None:
         plan = await asyncio.to_thread(self._paste.plan, self._sheet.source.sheet)
-        self._sheet.show_reading(plan.sheet, plan.matches)
-        self._show_edits(plan.edits, plan.warning)
+        self._sheet.show_reading(plan.sheet, plan.matches, plan.scales)
+        self._show_edits(plan.edits, " ".join((*list_questions(plan.scales), plan.warning)).strip())
         self.submit_button.setEnabled(bool(self._changes))
 
     def _show_edits(self, edits: Sequence[CellEdit], warning: str = "") -> None:
@@ -337,9 +337,9 @@ class PasteGradesDialog(Dialog):
         )
         self._preview.set_rows(
             ImportRow(
-                (edit.name, edit.item.title, f"{mark_text(edit.before.latest) or '–'} → {edit.text}"),
+                (edit.name, edit.item.title, edit.reading or edit.text),
                 ImportStatus.SKIPPED if edit.error else ImportStatus.READY,
-                (edit.error,),
+                (edit.error or describe_replaced(mark_text(edit.before.latest)),),
             )
             for edit in invalid + self._changes
         )

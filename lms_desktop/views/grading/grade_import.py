@@ -14,7 +14,7 @@ from lms_desktop.client.grading.offline.grade_csv import ImportLine, ImportState
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.import_export.report import ImportRow, ImportStatus
-from lms_desktop.views.grading.sheet_preview import GradeSheetPreview
+from lms_desktop.views.grading.sheet_preview import GradeSheetPreview, describe_replaced, list_questions
 from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import label, named
@@ -94,12 +94,16 @@ class GradeImportDialog(Dialog):
         text = ngettext("{n} grade will change", "{n} grades will change", count).format(n=count)
         if preview.absent:
             text += "; " + _("not in the file: {n}").format(n=preview.absent)
-        self.summary.set_message(f"{text}.", "accent" if count else "warning")
+        scales = [preview.scale] if preview.scale else []
+        questions = list_questions(scales)
+        if count and not scales:
+            questions.append(_("Otherwise only the feedback is imported."))
+        tone = "accent" if count and not questions else "warning"
+        self.summary.set_message(" ".join((*questions, f"{text}.")), tone)
         self.lines.set_rows(map(_preview_row, preview.lines))
         self.submit_button.setEnabled(count > 0)
-        self._sheet.show_reading(
-            preview.sheet, {line.line: line.name for line in preview.lines if line.student}
-        )
+        matches = {line.line: line.name for line in preview.lines if line.student}
+        self._sheet.show_reading(preview.sheet, matches, scales)
 
     async def _import(self) -> None:
         if self._preview is None:
@@ -118,13 +122,9 @@ class GradeImportDialog(Dialog):
             await notify_done(self._context.session, self.messages, text)
 
 
-def _points_change(line: ImportLine) -> str:
-    before = format_points(line.before.points)
-    after = format_points(line.after.points)
-    return after if before == after else f"{before} \u2192 {after}"
-
-
 def _preview_row(line: ImportLine) -> ImportRow:
     feedback = line.after.feedback if line.after.feedback != line.before.feedback else ""
-    cells = (line.name, str(line.line), _points_change(line))
-    return ImportRow(cells, STATUSES[line.state], (line.note, feedback))
+    is_replaced = line.before.points not in (None, line.after.points)
+    replaced = describe_replaced(format_points(line.before.points) if is_replaced else "")
+    cells = (line.name, str(line.line), line.reading or format_points(line.after.points))
+    return ImportRow(cells, STATUSES[line.state], (line.note, replaced, feedback))

@@ -313,14 +313,17 @@ class RubricForm(QWidget):
         choose_file(
             self,
             _("Import rubric"),
-            _("CSV files (*.csv)"),
+            _("Spreadsheets (*.csv *.tsv *.txt *.xlsx *.xls *.ods *.html *.htm)"),
             lambda path: self.tasks.start(self._import(path), on_error=self.show_error),
         )
 
     async def _import(self, path: Path) -> None:
-        rubric = await asyncio.to_thread(import_rubric, path, format_rubric(self._base or Rubric()))
+        notes: list[str] = []
+        rubric = await asyncio.to_thread(
+            import_rubric, path, format_rubric(self._base or Rubric()), notes.append
+        )
         criteria = format_rubric(rubric)
-        dialog = RubricImportDialog(self, self.messages, criteria, self.editor.criteria)
+        dialog = RubricImportDialog(self, self.messages, criteria, self.editor.criteria, notes)
         dialog.accepted.connect(lambda: self.editor.set_criteria(criteria))
         dialog.open()
 

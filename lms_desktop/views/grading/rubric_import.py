@@ -20,12 +20,15 @@ class RubricImportDialog(Dialog):
         messages: Notifier,
         imported: Sequence[CriterionText],
         current: Sequence[CriterionText],
+        notes: Sequence[str] = (),
     ) -> None:
         super().__init__(parent, "rubric_import", _("Import rubric"), _("&Import"), messages, width=860)
         titles = {"", *(criterion.title for criterion in imported)}
         if removed := ", ".join(criterion.title for criterion in current if criterion.title not in titles):
             text = _("These criteria are not in the file and will be removed: {titles}.")
             self.add(Banner(text.format(titles=removed), "warning"))
+        if notes:
+            self.add(Banner(" ".join(notes), "warning"))
         preview = ImportPreview("rubric_import.preview", (_("Criterion"), _("Points")))
         preview.set_rows(
             ImportRow(

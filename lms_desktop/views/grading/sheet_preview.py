@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from PySide6.QtWidgets import QTabWidget, QWidget
 
+from lms_desktop.client.grading.offline.column_scales import POSSIBLE_ROLE, ColumnScale
 from lms_desktop.client.grading.offline.grade_sheets import (
     ID_ROLE,
     NAME_ROLE,
@@ -12,11 +13,12 @@ from lms_desktop.client.grading.offline.grade_sheets import (
 )
 from lms_desktop.client.tables.sheet import Sheet
 from lms_desktop.i18n import _
+from lms_desktop.views.grading.scale_fields import ScaleFields
 from lms_desktop.views.widgets.common import Banner, hbox, label, named, vbox, wrap_layout
 from lms_desktop.views.widgets.import_preview import ImportPreview
 from lms_desktop.views.widgets.sheet_view import ColumnRole, SheetView
 
-TABS_HEIGHT = 380  # pixels
+TABS_HEIGHT = 340  # pixels
 SPREADSHEET_TAB = 1
 
 
@@ -36,7 +38,10 @@ class GradeSheetPreview(QWidget):
         for title, page in ((_("Changes"), changes), (_("Spreadsheet"), self.source)):
             self._tabs.addTab(wrap_layout(vbox(page, margins=(0, 10, 0, 0))), title)
         self._tabs.setFixedHeight(TABS_HEIGHT)
-        self.setLayout(vbox(hbox(self.source.chooser, None), self._tabs, self.summary, self._reading, None))
+        self._scales = ScaleFields(prefix)
+        self._scales.edited.connect(self.source.set_out_of)
+        choices = hbox(self.source.chooser, self._scales, stretch=1)
+        self.setLayout(vbox(choices, self._tabs, self.summary, self._reading, None))
 
     def set_sheets(
         self, sheets: Sequence[Sheet], roles: Sequence[ColumnRole], students: Iterable[ListedStudent]
@@ -46,23 +51,32 @@ class GradeSheetPreview(QWidget):
             ColumnRole(NAME_ROLE, _("Name"), can_join=True),
             ColumnRole(ID_ROLE, _("Username or ID")),
         )
+        maximums = ColumnRole(POSSIBLE_ROLE, _("Out of"))
         names = {row.student: f"{row.name} ({row.username})" for row in students}
-        self.source.set_sheets(sheets, (*identifying, *roles), names)
+        self.source.set_sheets(sheets, (*identifying, *roles, maximums), names)
 
-    def show_reading(self, sheet: Sheet, matches: Mapping[int, str]) -> None:
-        """Show a sheet's roles, and the student of each line. Open the cells if nothing could be matched."""
-        roles = sheet.roles or {}
-        self.source.show_reading(roles, matches)
-        sentences = list(describe_reading(sheet))
-        has_grades = any(columns for role, columns in roles.items() if role not in (NAME_ROLE, ID_ROLE))
-        if not has_grades:
-            sentences.insert(0, _("Choose the column that holds the grades."))
-        if not (has_grades and matches):
+    def show_reading(self, sheet: Sheet, matches: Mapping[int, str], scales: Sequence[ColumnScale]) -> None:
+        """Show a sheet's roles and scales, and each line's student. Open the cells if they need a choice."""
+        self.source.show_reading(sheet.roles or {}, matches)
+        self._scales.show_scales(scales, dict(self.source.sheet.out_of))
+        if not (scales and matches):
             self._tabs.setCurrentIndex(SPREADSHEET_TAB)
-        self._reading.setText(" ".join(sentences))
+        self._reading.setText(" ".join(describe_reading(sheet)))
 
     def begin_saving(self) -> None:
         """Show the changes and end the corrections, which would compare with outdated grades from now on."""
         self._tabs.setCurrentIndex(0)
         self.source.setEnabled(False)
         self.source.chooser.setEnabled(False)
+        self._scales.setEnabled(False)
+
+
+def list_questions(scales: Sequence[ColumnScale]) -> list[str]:
+    """Return what the user has to say before all the marks can be imported."""
+    if not scales:
+        return [_("Choose the column that holds the grades.")]
+    return [scale.question for scale in scales if scale.is_missing]
+
+
+def describe_replaced(points: str) -> str:
+    return _("Replaces {points}.").format(points=points) if points else ""

@@ -352,6 +352,7 @@ class ImportRosterDialog(Dialog):
     def _warnings(self, plan: RosterPlan) -> Iterator[str]:
         yield from plan.warnings
         table = self._source.sheet
+        yield from table.describe_hidden()
         declared = suggest_mapping(table.headings, self._context.preferences.roster_headings)
         if table.has_headings and table.roles is None and self._mapping() != declared:
             text = _("Some headings in row {line} are not known. Check the names that were found below them.")

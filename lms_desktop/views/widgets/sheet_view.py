@@ -140,6 +140,10 @@ class SheetView(QWidget, Generic[S]):
         self.table.viewport().update()
         self.input_changed.emit()
 
+    def set_out_of(self, column: int, text: str) -> None:
+        """Record what the user typed as the maximum of a column of marks."""
+        self._change(replace(self.sheet, out_of={**self.sheet.out_of, column: text}))
+
     def _is_included(self, row: NumberedRow) -> bool | None:
         if row[0] <= max(self.sheet.heading_lines, default=0):
             return None

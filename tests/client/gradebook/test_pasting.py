@@ -47,7 +47,7 @@ def saved(text: str, **corrections: Any) -> str:
         "Demir|Yusuf|7\nLarsen|Mia|9",
         "yusuf|7\n04107|9",
         "Yusuf Demir|Demir|Yusuf|7\nMia Larsen|Larsen|Mia|9",
-        "Class 7A\nNr|Leerling|Cijfer\n1|DEMIR, Yusuf|7\n2|LARSEN, Mia|9\n|Gemiddelde|8",
+        "Class 7A\nNr|Leerling|Oral\n1|DEMIR, Yusuf|7\n2|LARSEN, Mia|9\n|Gemiddelde|8",
         "Adm No|Name|Sex|Oral (10)|Total\n88|Yusuf Demir|M|7|7\n89|Mia Larsen|F|9|9",
         "Name|Term 1|\n|Lab|Oral\nYusuf Demir|1|7\nMia Larsen|2|9",
     ],
@@ -167,7 +167,8 @@ def test_a_student_who_is_mentioned_beside_a_grade_does_not_get_it(text: str) ->
 @pytest.mark.parametrize(
     "text",
     [
-        "Name|Essay (20)\nMia Larsen|7",
+        "Name|Age\nMia Larsen|7",
+        "Oral contest\nName|Class|Mark|Remarks\nMia Larsen|7A|7|",
         "Essay results\nName|Mark\nMia Larsen|7",
         "Name|Mark|Position\nMia Larsen|77%|1",
         "Name|Mark|Out of\nMia Larsen||10",
@@ -177,8 +178,40 @@ def test_the_selected_assignment_does_not_take_a_column_that_may_be_something_el
     assert saved(text) == ""
 
 
-def test_words_around_the_only_column_of_grades_leave_no_doubt() -> None:
-    assert saved("Oral contest\nName|Class|Mark|Remarks\nMia Larsen|7A|7|") == "mia Oral 7"
+def readings(text: str, **corrections: Any) -> list[str]:
+    return [edit.error or f"{edit.item.title}: {edit.reading}" for edit in plan(text, **corrections).edits]
+
+
+def test_each_column_has_its_own_maximum() -> None:
+    assert readings("Name|Oral /20|Essay|Test (100)\nMia Larsen|18|6.666666|85") == [
+        "Oral: 18 / 20 → 9 / 10",
+        "Essay: 6.67 / 10",
+        "Test: 85 / 100 → 8.5 / 10",
+    ]
+    assert [edit.mark.points for edit in plan("Oral /20\n18\n15/30\n60%").edits] == [900, 500, 600]
+
+
+def test_a_chosen_column_waits_for_its_maximum() -> None:
+    chosen = {"roles": {"name": (0,), "0": (1,)}}
+    assert readings("Name|Mark /20\nMia Larsen|18", **chosen) == ["Oral: 18 / 20 → 9 / 10"]
+    assert saved("Name|Mark\nMia Larsen|4", **chosen) == ""
+    assert saved("Name|Mark\nMia Larsen|4", **chosen, out_of={1: "0"}) == ""
+    assert readings("Name|Mark\nMia Larsen|4", **chosen, out_of={1: "5"}) == ["Oral: 4 / 5 → 8 / 10"]
+
+
+def test_marks_without_headings_can_be_given_another_maximum() -> None:
+    assert [scale.out_of for scale in plan("85").scales] == [1000]
+    assert readings("85", out_of={0: "100"}) == ["Oral: 85 / 100 → 8.5 / 10"]
+
+
+def test_a_number_in_an_items_title_is_not_a_maximum() -> None:
+    book = replace(BOOK, columns=(replace(COLUMNS[0], title="Quiz (2)"), *COLUMNS[1:]))
+    paste = GradePaste(book, "Name\tQuiz (2)\nMia Larsen\t1", row=0, column=0, ids=IDS)
+    assert [edit.mark.points for edit in paste.plan(paste.sheet).edits] == [100]
+
+
+def test_large_marks_are_not_taken_for_id_numbers() -> None:
+    assert readings("Name|Oral /5000\nMia Larsen|4107") == ["Oral: 4107 / 5000 → 8.21 / 10"]
 
 
 @pytest.mark.parametrize("headings", ["Name|Lab", "Essay\nName|Oral"])

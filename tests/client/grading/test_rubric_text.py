@@ -42,7 +42,8 @@ def test_handwritten_file_may_use_decimal_commas_and_unsigned_deductions(tmp_pat
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("", "no criteria"),
+        ("", "is empty"),
+        ("Name,Points\nMia,3", "no criteria"),
         (HEADER + "A,stars,1,x,1", "type must be"),
         (HEADER + "A,levels,,x,many", "not a valid number"),
         (HEADER + "A,levels,,x,7,5", "more columns"),

@@ -12,6 +12,8 @@ from lms_desktop.client.people.roster.columns import suggest_mapping
 from lms_desktop.client.people.roster.files import read_tables
 from lms_desktop.client.people.roster.rows import read_entries
 from lms_desktop.client.tables.reader import read_pasted, read_sheets
+from lms_desktop.text.csv_table import CsvFormatError
+from tests.documents.office_files import odf
 from tests.support.files.workbooks import write_workbook
 
 TWO_CLASSES = {"Asha Rao": ("6 A",), "Dev Shah": ("7 A",)}
@@ -102,3 +104,43 @@ def test_heading_rows_stay_consecutive(clicks: str, lines: tuple[int, ...]) -> N
     for line in clicks:
         sheet = sheet.toggle_heading(int(line))
     assert sheet.heading_lines == lines
+
+
+@pytest.mark.parametrize("suffix", [".csv", ".xlsx"])
+def test_a_column_after_the_last_allowed_one_is_refused(suffix: str, tmp_path: Path) -> None:
+    row = "|".join(["Name", *[""] * 250, "Class"])
+    data = (
+        row.replace("|", ",").encode()
+        if suffix == ".csv"
+        else write_workbook(tmp_path, {"A": [row]}).read_bytes()
+    )
+    with pytest.raises(CsvFormatError, match="more than 200 columns"):
+        read_sheets(f"list{suffix}", data)
+
+
+def test_a_sheet_after_the_last_allowed_one_is_refused(tmp_path: Path) -> None:
+    path = write_workbook(tmp_path, {str(number): ["Name"] for number in range(101)})
+    with pytest.raises(CsvFormatError, match="more than 100 sheets"):
+        read_sheets(path.name, path.read_bytes())
+
+
+def test_hidden_people_and_columns_stay_out_of_a_roster(tmp_path: Path) -> None:
+    cell = "<table:table-cell><text:p>{}</text:p></table:table-cell>".format
+    table = (
+        '<table:table table:name="List"><table:table-column/><table:table-column table:visibility="collapse"/>'
+        f"<table:table-row>{cell('Name')}{cell('Class')}</table:table-row>"
+        f'<table:table-row table:visibility="filter">{cell("Dev Shah")}{cell("6A")}</table:table-row>'
+        f"<table:table-row>{cell('Asha Rao')}{cell('6A')}</table:table-row></table:table>"
+    )
+    (tmp_path / "list.ods").write_bytes(odf("spreadsheet", table))
+    (roster,) = read_tables(tmp_path / "list.ods")
+    assert roster.included_rows == ((3, ["Asha Rao", ""]),)
+    assert list(roster.describe_hidden()) == [
+        "Hidden rows are not imported: 2.",
+        "Hidden columns are not imported: B.",
+    ]
+
+
+def test_one_column_of_names_keeps_its_commas(tmp_path: Path) -> None:
+    (tmp_path / "list.csv").write_text("Name\nLarsen, Mia\nDemir, Yusuf\n")
+    assert read_tables(tmp_path / "list.csv")[0].values(0) == ["Larsen, Mia", "Demir, Yusuf"]

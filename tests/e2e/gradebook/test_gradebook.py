@@ -81,7 +81,7 @@ async def test_interrupted_paste_can_be_repeated_and_keeps_feedback(classroom: C
     saved = (await load_grading_list(instructor, assignment=assignment)).rows[0].saved_grade
     assert saved is not None
     assert (saved.points, saved.feedback) == (750, "Good")
-    for invalid in ("21\n-1", "=A1\n1,500", "mia\t1\nLarsen, Mia\t2"):
+    for invalid in ("21\n-1", "=A1\n1,500.5", "mia\t1\nLarsen, Mia\t2"):
         assert await paste(classroom, invalid) == 0
     for too_large in ("1\n2\n3", "1\t2\t3\t4"):
         plan = plan_paste(await load(classroom), too_large)

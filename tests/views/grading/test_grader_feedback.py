@@ -4,6 +4,7 @@ from pathlib import Path
 
 from PySide6.QtGui import QTextTable
 
+from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.grading.offline.grader_import import ScoreOptions, import_scores, plan_scores
 from lms_desktop.client.grading.offline.gradescope import literal_feedback
 from tests.support.grades.graders import write_results
@@ -27,9 +28,12 @@ def test_results_are_shown_as_a_table_and_stay_as_imported(
 ) -> None:
     session = scenario.classroom.instructor
     assignment = scenario.classroom.assignment
+    scenario_points = grader.run(get_assignment(session, assignment)).content.points
     write_results(tmp_path / "results", "mia", 1, {"tests": TESTS})
     lines = grader.run(
-        plan_scores(session, assignment=assignment, path=tmp_path / "results", options=ScoreOptions())
+        plan_scores(
+            session, assignment=assignment, path=tmp_path / "results", options=ScoreOptions(scenario_points)
+        )
     )
     grader.run(import_scores(session, assignment=assignment, lines=lines))
     wait_for_commit(grader, scenario, lambda rows: rows[0].saved_grade)

@@ -10,6 +10,7 @@ that the grade is not attributed to a later one. Changing it along with a grade 
 """
 
 import asyncio
+import re
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from enum import StrEnum
@@ -23,14 +24,15 @@ from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.grade_drafts import EnteredGrade, save_grade_drafts
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
+from lms_desktop.client.grading.marks import read_mark
+from lms_desktop.client.grading.offline.column_scales import ColumnScale
 from lms_desktop.client.grading.offline.grade_sheets import (
     GradeSheetMatcher,
     RosterIds,
     StudentRow,
-    item_headings,
     load_roster_ids,
 )
-from lms_desktop.client.grading.points import format_points, parse_points
+from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.tables.reader import open_table_file, read_sheets
@@ -147,6 +149,7 @@ class ImportLine:
     Attributes:
         note: The reason for a rejection, or a warning.
         student: The matched student, with the row's version as the graded one.
+        reading: How its mark was read, such as "18 / 20 → 90 / 100".
     """
 
     line: int
@@ -157,6 +160,7 @@ class ImportLine:
     after: GradeContent
     note: str = ""
     student: GradingRow | None = None
+    reading: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -167,6 +171,7 @@ class GradeImportPlan:
     sheet: Sheet
     lines: tuple[ImportLine, ...]
     absent: int
+    scale: ColumnScale | None = None
 
     @property
     def changes(self) -> tuple[ImportLine, ...]:
@@ -185,7 +190,7 @@ class GradeImportFile:
         self.grading_list = grading_list
         content = grading_list.row.content
         headings = {
-            "points": ("points", _("Points"), *item_headings(content.title, content.points)),
+            "points": ("points", _("Points"), content.title),
             "feedback": ("feedback", _("Feedback")),
             "version": ("version",),
             "grade_id": ("grade_id",),
@@ -194,11 +199,14 @@ class GradeImportFile:
             grading_list.rows, ids, headings=headings, in_order=["points"], is_grade=self._is_grade
         )
         with open_table_file(path) as data:
-            self.sheets = list(map(self._matcher.with_headings, read_sheets(path.name, data, script)))
+            sheets = read_sheets(path.name, data, script, self._matcher.is_table_row)
+        self.sheets = list(map(self._matcher.with_headings, sheets))
 
     def _is_grade(self, text: str) -> bool:
+        possible = self.grading_list.row.content.points
         try:
-            _apply_row({"points": text}, GradeContent(), self.grading_list.row.content.points)
+            if has_points(text):
+                read_mark(text).points(possible, possible)
         except InvalidInputError:
             return False
         return True
@@ -206,9 +214,12 @@ class GradeImportFile:
     def plan(self, sheet: Sheet) -> GradeImportPlan:
         """Validate one of `sheets`, or the user's correction of it. Rows are never matched by their order."""
         sheet = self._matcher.with_roles(sheet)
-        lines = tuple(_validate_row(row, sheet) for row in self._matcher.match_rows(sheet))
+        scale = None
+        if (sheet.roles or {}).get("points"):
+            scale = self._matcher.scale(sheet, "points", self.grading_list.row.content.points)
+        lines = tuple(_validate_row(row, sheet, scale) for row in self._matcher.match_rows(sheet))
         matched = sum(line.student is not None for line in lines)
-        return GradeImportPlan(self, sheet, lines, len(self.grading_list.rows) - matched)
+        return GradeImportPlan(self, sheet, lines, len(self.grading_list.rows) - matched, scale)
 
 
 async def preview_import(session: Session, *, assignment: int, path: Path) -> GradeImportPlan:
@@ -250,7 +261,12 @@ async def import_grades(
     return tuple((row.name, errors[row.student]) for row, _content in grades if row.student in errors)
 
 
-def _validate_row(row: StudentRow[GradingRow], sheet: Sheet) -> ImportLine:
+def has_points(cell: str) -> bool:
+    """Return whether a cell of points is neither blank nor one of the markers of an export."""
+    return cell.strip().upper() not in ("", EXEMPT_MARKER, UNREADABLE_MARKER)
+
+
+def _validate_row(row: StudentRow[GradingRow], sheet: Sheet, scale: ColumnScale | None) -> ImportLine:
     rejected = ImportState.REJECTED
     if row.student is None:
         return ImportLine(row.line, "", row.label, rejected, GradeContent(), GradeContent(), row.problem)
@@ -258,11 +274,18 @@ def _validate_row(row: StudentRow[GradingRow], sheet: Sheet) -> ImportLine:
     before = student.latest_grade or GradeContent()
     line = {role: join_cells(row.cells, columns) for role, columns in (sheet.roles or {}).items() if columns}
 
-    def result(state: ImportState, after: GradeContent, note: str = "") -> ImportLine:
-        return ImportLine(row.line, student.username, student.name, state, before, after, note, student)
+    cell = line.get("points", "")
+    reading = "" if scale is None else scale.describe(row.line, cell)
 
+    def result(state: ImportState, after: GradeContent, note: str = "") -> ImportLine:
+        return ImportLine(
+            row.line, student.username, student.name, state, before, after, note, student, reading
+        )
+
+    after = replace(before, feedback=line.get("feedback") or before.feedback)  # Blank cells change nothing.
     try:
-        after = _apply_row(line, before, student.points)
+        if scale is not None and has_points(cell):
+            after = replace(after, points=scale.read(row.line, cell))
     except InvalidInputError as error:
         return result(rejected, before, f"{error.message} {error.hint}".strip())
     if after == before:
@@ -284,17 +307,12 @@ def _for_listed_version(student: GradingRow, line: dict[str, str]) -> tuple[Grad
     """
     if "version" not in line:
         return student, ""
-    row, warning = student.for_version(int(line["version"]) if line["version"] else None)
+    row, warning = student.for_version(read_version(line["version"]))
     if row.grade and row.submission != student.submission:
         warning = " ".join(filter(None, (_("This changes which version counts."), warning)))
     return row, warning
 
 
-def _apply_row(line: dict[str, str], before: GradeContent, maximum: int) -> GradeContent:
-    """Apply a row to a grade; blank cells change nothing. Raises InvalidInputError for invalid points."""
-    points_cell = line.get("points", "").strip()
-    feedback = line.get("feedback", "")
-    points = before.points
-    if points_cell and points_cell.upper() not in (EXEMPT_MARKER, UNREADABLE_MARKER):
-        points = parse_points(points_cell, maximum=maximum)
-    return replace(before, points=points, feedback=feedback or before.feedback)
+def read_version(cell: str) -> int | None:
+    """Read a version's number, which a script may write as 1.0. Raises `ValueError`."""
+    return int(re.sub(r"[.,]0+$", "", cell.strip())) if cell else None

@@ -15,7 +15,13 @@ from typing import Generic, Protocol, TypeVar
 
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.name_matching import NamedPerson, PersonMatcher
-from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.marks import is_maximum_label, split_heading
+from lms_desktop.client.grading.offline.column_scales import (
+    POSSIBLE_ROLE,
+    ColumnScale,
+    find_scale,
+    is_maximum_row,
+)
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.client.people.roster.columns import NAME_FIELDS, ColumnMapping, RosterField, suggest_mapping
 from lms_desktop.client.people.roster.matching import identifier_hash
@@ -39,6 +45,7 @@ MIN_NUMBERED_ROWS = 5
 _TITLES_SHOWN = 6
 _NUMERIC = re.compile(r"[-+]?\d[\d\s.,/%]*")
 _ID_FIELDS = (RosterField.USERNAME, RosterField.ID, RosterField.EMAIL)
+_GUARDS = (POSSIBLE_ROLE, "version", "grade_id")
 
 
 class ListedStudent(NamedPerson, Protocol):
@@ -83,11 +90,6 @@ class StudentRow(Generic[S]):
     problem: str = ""
 
 
-def item_headings(title: str, points: int) -> tuple[str, ...]:
-    """Return the headings that name a grade item: its title, alone or with its points (in hundredths)."""
-    return title, f"{title} ({format_points(points)})", f"{title} / {format_points(points)}"
-
-
 def has_student_columns(sheet: Sheet) -> bool:
     """Return whether any column has the role of a name or an ID."""
     return any((sheet.roles or {}).get(role) for role in (NAME_ROLE, ID_ROLE))
@@ -119,10 +121,12 @@ def describe_reading(sheet: Sheet) -> Iterator[str]:
         titles = " + ".join(map(sheet.column_title, identifying))
         yield _("Students are matched by {columns}.").format(columns=titles)
     used = {column for columns in roles.values() for column in columns}
+    used.update(sheet.hidden_columns)
     unused = [column for column in range(len(sheet.headings)) if column not in used and sheet.values(column)]
     if unused:
         titles = summarize_names([sheet.column_title(column) for column in unused], shown=_TITLES_SHOWN)
         yield _("Columns that are not imported: {names}.").format(names=titles)
+    yield from sheet.describe_hidden()
     if sheet.above:
         yield _("The rows above row {line} are not imported.").format(line=sheet.heading_lines[0])
     if sheet.is_encoding_uncertain:
@@ -133,7 +137,8 @@ class GradeSheetMatcher(Generic[S]):
     """Suggests how to read sheets of one class's grades, and matches their rows. Its methods block.
 
     Args:
-        headings: The headings that name each role other than `NAME_ROLE` and `ID_ROLE`.
+        headings: The headings that name each role other than `NAME_ROLE` and `ID_ROLE`. A heading can
+            add a maximum to one of these, as in "Oral /20".
         in_order: The roles that columns without headings fill, starting with the one that the user selected.
         is_grade: Returns whether a cell could be a grade.
     """
@@ -151,7 +156,6 @@ class GradeSheetMatcher(Generic[S]):
         self._people = PersonMatcher(students)
         self._ids = ids
         self._headings = {role: set(map(_fold_heading, titles)) for role, titles in headings.items()}
-        self._titles = headings
         self._in_order = in_order
         self._is_grade = cache(is_grade)
         self._by_name = cache(self._people.by_name)
@@ -166,13 +170,26 @@ class GradeSheetMatcher(Generic[S]):
         """Return whether there are several cells, and each is a different student's identifier."""
         return 1 < len(values) == len(set(values)) and all(map(self._by_id, values))
 
+    def is_table_row(self, cells: list[str]) -> bool:
+        """Return whether a line of a CSV file has been split into known headings, or has a student's cell."""
+        has_heading = suggest_mapping(cells).keys() & {RosterField.NAME, *_ID_FIELDS}
+        return bool(has_heading) or any(self._roles_named(cell) or self._by_name(cell) for cell in cells)
+
+    def scale(self, sheet: Sheet, role: str, possible: int) -> ColumnScale:
+        """Return the scale of the column that has a role, for an item that is worth `possible` hundredths."""
+        column = (sheet.roles or {})[role][0]
+        names_item = role in self._roles_titled(join_cells(sheet.headings, [column]))
+        return find_scale(sheet, column, possible, names_item=names_item)
+
     def with_headings(self, sheet: Sheet) -> Sheet:
-        """Choose the heading rows. They come before the first student."""
+        """Choose the heading rows, which come before the first student. Leave out any row of maximums."""
         names = self._find_names(sheet, ())
 
         def names_nobody(cells: list[str]) -> bool:
             return not (self._by_name(join_cells(cells, names)) or any(map(self._is_plain_id, cells)))
 
+        maximums = {line for line, cells in sheet.cells if is_maximum_row(cells) and names_nobody(cells)}
+        sheet = replace(sheet, left_out=sheet.left_out | maximums)
         top = list(takewhile(lambda row: names_nobody(row[1]), sheet.cells[:HEADING_SEARCH_ROWS]))
         worded = [line for line, cells in top if not any(map(self._is_grade, filter(None, cells)))]
         student_headings = [
@@ -188,12 +205,17 @@ class GradeSheetMatcher(Generic[S]):
         unknown = [
             line for line, cells in top if has_student and line in worded and sum(map(bool, cells)) > 1
         ]
-        candidates = student_headings or titles or unknown
+        scaled = [
+            line for line, cells in top if line in worded and any(all(split_heading(cell)) for cell in cells)
+        ]
+        candidates = student_headings or titles or unknown or scaled
         if not candidates:
             return sheet
         rows = dict(top)
         line = max(reversed(candidates), key=lambda line: len(suggest_mapping(rows[line])))
         below = rows.get(line + 1, [])
+        if line + 1 in maximums:
+            return sheet.with_headings_around(line)
         if line + 1 in titles or (line + 1 in worded and not below[0] and not join_cells(below, names)):
             return sheet.with_headings_around(line, line + 1)
         return sheet.with_headings_around(line)
@@ -202,6 +224,12 @@ class GradeSheetMatcher(Generic[S]):
         """Suggest the roles of the columns, unless they have been chosen."""
         if sheet.roles is not None:
             return sheet
+        roles = self._suggest_roles(sheet.without_hidden_columns())
+        # A teacher may hide the columns of our own export that protect newer grades. They still apply.
+        guards = self._match_headings(sheet, ()) if sheet.hidden_columns else {}
+        return replace(sheet, roles={**{role: guards[role] for role in _GUARDS if role in guards}, **roles})
+
+    def _suggest_roles(self, sheet: Sheet) -> ColumnRoles:
         declared = suggest_mapping(sheet.headings)
         usernames = declared.get(RosterField.USERNAME, ())
         names = _prefer_declared_names(sheet, self._find_names(sheet, usernames), declared)
@@ -218,12 +246,12 @@ class GradeSheetMatcher(Generic[S]):
         if not second_list:
             identifying.update(others)
         if sheet.has_headings:
-            grades = self._match_headings(sheet, identifying, headed)
+            grades = self._match_headings(sheet, identifying)
         else:
             grades = self._match_positions(sheet, identifying)
         if second_list:
             grades = _grades_of_list(grades, names[0], second_list)
-        return replace(sheet, roles={NAME_ROLE: names, ID_ROLE: identifiers, **grades})
+        return {NAME_ROLE: names, ID_ROLE: identifiers, **grades}
 
     def _find_names(self, sheet: Sheet, excluded: Collection[int]) -> tuple[int, ...]:
         """Return the columns that together spell the most students' names."""
@@ -279,62 +307,44 @@ class GradeSheetMatcher(Generic[S]):
             values = sheet.values(column)
             if column in headed:
                 counts[column] = sum(bool(self._by_id(text)) for text in values)
-            elif column not in names and not any(map(self._is_grade, values)):
+            elif column in names or self._has_marks_heading(sheet, column):
+                continue
+            elif not any(map(self._is_grade, values)):
                 counts[column] = sum(map(self._is_plain_id, values))
         return tuple(column for column, count in counts.most_common(1) if count)
 
-    def _roles_named(self, heading: str) -> list[str]:
-        lowest = heading.rpartition(HEADING_SEPARATOR)[2]
-        forms = map(_fold_heading, (heading, heading.replace(HEADING_SEPARATOR, " "), lowest))
-        named = ([role for role, titles in self._headings.items() if form in titles] for form in forms)
+    def _has_marks_heading(self, sheet: Sheet, column: int) -> bool:
+        """Marks on a larger scale than the item's could otherwise be taken for students' numbers."""
+        heading = join_cells(sheet.headings, [column])
+        return bool(self._roles_named(heading) or split_heading(heading)[1])
+
+    def _roles_titled(self, heading: str) -> list[str]:
+        """Return the roles that a heading names, without stating a maximum."""
+        title, out_of = split_heading(heading)
+        forms = [heading] if out_of else [heading, title]
+        forms += [form.replace(HEADING_SEPARATOR, " ") for form in forms]
+        forms += [form.rpartition(HEADING_SEPARATOR)[2] for form in forms]
+        folded = map(_fold_heading, forms)
+        named = ([role for role, titles in self._headings.items() if form in titles] for form in folded)
         return next(filter(None, named), [])
 
-    def _match_headings(
-        self, sheet: Sheet, identifying: Collection[int], id_columns: Collection[int]
-    ) -> ColumnRoles:
+    def _roles_named(self, heading: str) -> list[str]:
+        named = self._roles_titled(heading) or self._roles_titled(split_heading(heading)[0])
+        return named or ([POSSIBLE_ROLE] if is_maximum_label(heading) else [])
+
+    def _match_headings(self, sheet: Sheet, identifying: Collection[int]) -> ColumnRoles:
+        """An unknown heading gets no role, even above the only numbers: they may be the students' ages."""
         named = {
             column: self._roles_named(heading)
             for column, heading in enumerate(sheet.headings)
-            if column not in identifying
+            if heading and column not in identifying
         }
         counts = Counter(role for roles in named.values() for role in roles)
-        if counts:
-            return {
-                roles[0]: (column,)
-                for column, roles in named.items()
-                if len(roles) == 1 and counts[roles[0]] == 1
-            }
-        first = min(identifying, default=-1)
-        return self._match_only_column(
-            sheet, [column for column in named if column > first and column not in id_columns]
-        )
-
-    def _match_only_column(self, sheet: Sheet, columns: Sequence[int]) -> ColumnRoles:
-        """Give the selected role to the only column of numbers, although its heading is unknown.
-
-        Marks that are out of range or not yet filled in are rivals too. Otherwise the class positions
-        beside them would be the only valid grades.
-        """
-        graded = [column for column in columns if self._has_grades(sheet, column)]
-        if len(graded) != 1:
-            return {}
-        (chosen,) = graded
-        for column in columns:
-            values = sheet.values(column)
-            is_numeric = any(map(_NUMERIC.fullmatch, values)) and not _is_numbering(values)
-            is_unfilled = column < chosen and sheet.headings[column] and not values
-            if column != chosen and (is_numeric or is_unfilled):
-                return {}
-        captions = [sheet.headings[chosen], *(cell for _line, cells in sheet.above for cell in cells)]
-        return {} if any(map(self._mentions_other_role, captions)) else {self._in_order[0]: (chosen,)}
-
-    def _mentions_other_role(self, text: str) -> bool:
-        return any(
-            re.search(rf"(?<!\w){re.escape(fold_text(title))}(?!\w)", fold_text(text))
-            for role, titles in self._titles.items()
-            for title in titles
-            if text and role != self._in_order[0]
-        )
+        return {
+            roles[0]: (column,)
+            for column, roles in named.items()
+            if len(roles) == 1 and counts[roles[0]] == 1
+        }
 
     def _match_positions(self, sheet: Sheet, identifying: Collection[int]) -> ColumnRoles:
         first = max(identifying, default=-1) + 1
@@ -383,7 +393,7 @@ class GradeSheetMatcher(Generic[S]):
         top = sheet.cells[: len(sheet.cells) - len(sheet.rows)]
         known = {(column, _fold_heading(cell)) for _line, cells in top for column, cell in enumerate(cells)}
         for row in rows:
-            if row.student or row.line < first_student:
+            if row.student or row.line < first_student or row.line in sheet.left_out:
                 continue
             filled = {column: cell for column, cell in enumerate(row.cells) if cell}
             new = {column for column, cell in filled.items() if (column, _fold_heading(cell)) not in known}

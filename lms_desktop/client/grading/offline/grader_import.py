@@ -12,9 +12,8 @@ the total follows it as a draft.
 import asyncio
 import dataclasses
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from decimal import ROUND_HALF_UP, Decimal
 from enum import StrEnum
 from pathlib import Path
 from typing import Any
@@ -31,26 +30,36 @@ from lms_desktop.client.grading.grade_drafts import (
 )
 from lms_desktop.client.grading.grade_revisions import load_grade_conflicts
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
+from lms_desktop.client.grading.marks import CellMark, find_mark, is_maximum_label, read_mark, split_heading
 from lms_desktop.client.grading.offline.bulk_download import INDEX_FILE
-from lms_desktop.client.grading.offline.grade_csv import EXEMPT_MARKER, UNREADABLE_MARKER
+from lms_desktop.client.grading.offline.column_scales import POSSIBLE_ROLE, find_scale, is_maximum_row
+from lms_desktop.client.grading.offline.grade_csv import (
+    has_points,
+    read_version,
+)
+from lms_desktop.client.grading.offline.grade_sheets import describe_reading
 from lms_desktop.client.grading.offline.gradescope import (
-    MAX_SCORE,
+    GraderResults,
     ResultVisibility,
     literal_feedback,
     read_results,
     write_feedback,
 )
-from lms_desktop.client.grading.points import check_points, format_points, parse_points
+from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.release.grade_release import ReleaseLine, preview_release, release_grades
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.keys.encryption import GRADE, GradeContent
 from lms_desktop.client.records import list_due_with_grades
 from lms_desktop.client.session import Session
-from lms_desktop.client.tables.reader import open_table_file, read_sheets
-from lms_desktop.client.tables.sheet import join_cells
+from lms_desktop.client.tables.reader import read_table
+from lms_desktop.client.tables.sheet import HEADING_SEPARATOR, Sheet, join_cells
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import NO_DUE_DATE, has_passed
 from lms_desktop.school.grading.grades import list_imported_grades
+
+_SHEET_COLUMNS = ("username", "version", "points", "feedback", POSSIBLE_ROLE)
+_MAX_BONUS_FACTOR = 1.25
+"""Tests that are worth more than this many times `out_of` show a wrong scale, and not a bonus."""
 
 
 class ScoreState(StrEnum):
@@ -84,7 +93,8 @@ class ScoreLine:
         row: The student, with the graded version as the one that counts. None if the score is not used.
         hides_total: The student may see the feedback, but not yet the points.
         is_released: The student sees this grade, or with `hides_total`, its feedback.
-        note: Why the score was not saved or released.
+        note: Why the score was not saved or released, or else `remark`.
+        remark: Says that the score was limited to the assignment's range.
     """
 
     username: str
@@ -95,6 +105,12 @@ class ScoreLine:
     grade: GradeContent = dataclasses.field(default_factory=GradeContent)
     hides_total: bool = False
     is_released: bool = False
+    remark: str = ""
+
+    @property
+    def has_problem(self) -> bool:
+        """Whether the score needs the attention of whoever runs the import."""
+        return self.note not in ("", self.remark) and self.state is not ScoreState.KEPT
 
     @property
     def shown_grade(self) -> GradeContent:
@@ -103,12 +119,18 @@ class ScoreLine:
 
 
 async def plan_scores(
-    session: Session, *, assignment: int, path: Path, options: ScoreOptions
+    session: Session,
+    *,
+    assignment: int,
+    path: Path,
+    options: ScoreOptions,
+    on_note: Callable[[str], None] = lambda note: None,
 ) -> list[ScoreLine]:
     """Report what `import_scores` would save, without writing.
 
     Args:
         path: A CSV file, or a folder that contains `USERNAME/VERSION/results.json` for each student.
+        on_note: Called with each sentence about a part of a spreadsheet that is left out.
 
     Raises:
         InvalidInputError: The assignment takes no such scores, or `path` does not hold any.
@@ -127,7 +149,7 @@ async def plan_scores(
     if await asyncio.to_thread(path.is_dir):
         lines = await asyncio.to_thread(reader.read_folder, path)
     else:
-        lines = await asyncio.to_thread(reader.read_sheet, path, session.school_locale.script)
+        lines = await asyncio.to_thread(reader.read_sheet, path, session.school_locale.script, on_note)
     protected = await _find_protected(session, grading_list)
     return [await _decide(session, grading_list, line, protected) for line in lines]
 
@@ -177,9 +199,9 @@ class _ScoreReader:
             number = _choose_folder(folder, student)
             row = _for_graded_version(student, number)
             results = read_results(folder / str(number))
-            self._check_full_score(results.full_score())
+            points, remark = self._read_total(results)
             allowed = self._allowed(row)
-            grade = GradeContent(self._scale(results.total() * 100), write_feedback(results, allowed))
+            grade = GradeContent(points, write_feedback(results, allowed))
         except InvalidInputError as error:
             return _rejected(folder.name, error, number)
         hides_total = (
@@ -187,7 +209,9 @@ class _ScoreReader:
             and results.reveals_unseen_scores(allowed)
             and not _has_seen_total(row, grade)
         )
-        return ScoreLine(row.username, ScoreState.SAVED, "", number, row, grade, hides_total)
+        return ScoreLine(
+            row.username, ScoreState.SAVED, remark, number, row, grade, hides_total, remark=remark
+        )
 
     def _find_student(self, username: str) -> GradingRow:
         rows = [row for row in self.grading_list.rows if row.username == username]
@@ -205,72 +229,123 @@ class _ScoreReader:
             allowed.add(ResultVisibility.AFTER_PUBLISHED)
         return allowed
 
-    def _check_full_score(self, full_score: Decimal) -> None:
-        """Refuse to read 8 of 40 as 8 of 10. A smaller full score may leave points for staff to award."""
-        maximum = self.grading_list.row.content.points
-        hundredths = int((full_score * 100).to_integral_value(ROUND_HALF_UP))
-        if self.options.out_of is None and hundredths > maximum:
-            numbers = {"full": format_points(hundredths), "points": format_points(maximum)}
-            raise InvalidInputError(
-                _("The tests are worth {full} points, but the assignment {points}.").format(**numbers),
-                # A grader that stops at the first failure reports only a part of its full score.
-                hint=_("Give the grader's full score with --out-of."),
-            )
+    def _read_total(self, results: GraderResults) -> tuple[int, str]:
+        """Return a grader's total in hundredths of the assignment's points, and any remark about it."""
+        possible = self.grading_list.row.content.points
+        total = CellMark(results.total())
+        full_score = CellMark(results.full_score()).scaled(1, 1)
+        out_of = self.options.out_of
+        if out_of is None:
+            if full_score and full_score != possible:
+                message = _("The tests are worth {full} points, but the assignment {points}.")
+                raise _scale_error(
+                    message.format(full=format_points(full_score), points=format_points(possible))
+                )
+            if not full_score and total.value:  # 0 is the same on every scale.
+                raise _scale_error(_("The results do not say what their score is out of."))
+            out_of = possible
+        points = total.scaled(out_of, possible)
+        limited = min(max(points, 0), possible)
+        if limited != points and 0 < full_score <= out_of * _MAX_BONUS_FACTOR:
+            remark = _("The tests add up to {total}, so the grade is limited to {points}.")
+            return limited, remark.format(total=format_points(points), points=format_points(limited))
+        return self._scale(total, out_of), ""
 
-    def _scale(self, hundredths: Decimal) -> int:
-        maximum = self.grading_list.row.content.points
-        if self.options.out_of is not None:
-            hundredths = hundredths * maximum / self.options.out_of
-        points = int(hundredths.to_integral_value(ROUND_HALF_UP))
+    def _scale(self, mark: CellMark, out_of: int) -> int:
         try:
-            check_points(points, maximum)
+            return mark.points(out_of, self.grading_list.row.content.points)
         except InvalidInputError as error:
-            hint = _("Give the grader's full score with --out-of.") if points > maximum else ""
-            raise InvalidInputError(error.message, hint=hint) from error
-        return points
+            if mark.out_of is None and mark.value * 100 > out_of:
+                raise _scale_error(error.message) from error
+            raise
 
-    def read_sheet(self, path: Path, script: str) -> list[ScoreLine]:
+    def read_sheet(self, path: Path, script: str, on_note: Callable[[str], None]) -> list[ScoreLine]:
         """Match headings and usernames exactly.
 
         The app's import also matches names and ID numbers, but has a preview. Here a former student's score
         could go to a namesake unnoticed.
         """
-        with open_table_file(path) as data:
-            (_line, first), *rows = read_sheets(path.name, data, script)[0].cells
-        headings = [heading.casefold() for heading in first]
-        if headings.count("username") != 1 or headings.count("points") != 1:
-            raise InvalidInputError(
-                _("The first row needs one column named “username” and one named “points”."),
-                hint=_("Use the headings username, version, points and feedback."),
-            )
-        column = headings.index("username")
-        usernames = [join_cells(cells, [column]).casefold() for _line, cells in rows]
-        counts = Counter(usernames)
+        sheet = _read_score_sheet(path, script)
+        roles = sheet.roles or {}
+        for note in describe_reading(sheet):
+            on_note(note)
+        out_of = self._sheet_maximum(sheet)
+        rows = [row for row in sheet.rows if row[0] in sheet.hidden_lines or row[0] not in sheet.left_out]
+        usernames = {line: join_cells(cells, roles["username"]).casefold() for line, cells in rows}
+        counts = Counter(usernames[line] for line, _cells in sheet.included_rows)
         lines = []
-        for username, (line, cells) in zip(usernames, rows, strict=True):
+        for line, cells in rows:
+            username = usernames[line]
             try:
+                if line in sheet.hidden_lines:
+                    raise InvalidInputError(_("This row is hidden."))
                 student = self._find_student(username)
                 if counts[username] > 1:
                     raise InvalidInputError(_("This student appears in more than one row."))
-                if any(cells[len(headings) :]):  # An unquoted 7,5 must not become 7.
+                if any(cells[len(sheet.headings) :]):  # An unquoted 7,5 must not become 7.
                     raise InvalidInputError(_("This row has more cells than there are headings."))
-                named = {heading: join_cells(cells, [index]) for index, heading in enumerate(headings)}
-                lines.append(self._read_row(student, named))
+                named = {role: join_cells(cells, columns) for role, columns in roles.items()}
+                lines.append(self._read_row(student, named, out_of))
             except InvalidInputError as error:
                 lines.append(_rejected(username or _("Row {line}").format(line=line), error))
         return lines
 
-    def _read_row(self, student: GradingRow, cells: dict[str, str]) -> ScoreLine:
-        text = cells["points"].strip()
-        if text.upper() in ("", EXEMPT_MARKER, UNREADABLE_MARKER):
+    def _sheet_maximum(self, sheet: Sheet) -> int:
+        """Return what a sheet's bare numbers are out of. Nobody sees a preview, so a doubt is an error."""
+        possible = self.grading_list.row.content.points
+        expected = self.options.out_of or possible
+        (column,) = (sheet.roles or {})["points"]
+        names_item = split_heading(sheet.headings[column])[1] is None
+        scale = find_scale(sheet, column, expected, names_item=names_item)
+        has_bare_numbers = any(mark and not mark.out_of for mark in map(find_mark, sheet.values(column)))
+        other = {*scale.by_line.values(), scale.out_of or expected} - {expected}
+        if has_bare_numbers and other:
+            message = _("The file's marks are out of {stated}, not {expected}.")
+            raise _scale_error(
+                message.format(stated=format_points(min(other)), expected=format_points(expected))
+            )
+        if scale.is_missing and self.options.out_of is None:
+            raise _scale_error(_("It is not clear what the file's marks are out of."))
+        return expected
+
+    def _read_row(self, student: GradingRow, cells: dict[str, str], out_of: int) -> ScoreLine:
+        if not has_points(cells["points"]):
             raise InvalidInputError(_("This row has no points."))
-        points = self._scale(Decimal(parse_points(text, maximum=100 * MAX_SCORE) or 0))
+        points = self._scale(read_mark(cells["points"]), out_of)
         number = _read_version(student, cells.get("version"))
         row = _for_graded_version(student, number)
         feedback = cells.get("feedback", "")
         if feedback != (row.saved_grade or GradeContent()).feedback:  # An export has it as Markdown already.
             feedback = literal_feedback(feedback)
         return ScoreLine(row.username, ScoreState.SAVED, "", number, row, GradeContent(points, feedback))
+
+
+def _scale_error(message: str) -> InvalidInputError:
+    return InvalidInputError(message, hint=_("Give the grader's full score with --out-of."))
+
+
+def _name_column(heading: str) -> str:
+    if is_maximum_label(heading):
+        return POSSIBLE_ROLE
+    return split_heading(heading)[0].partition(HEADING_SEPARATOR)[0].casefold()
+
+
+def _read_score_sheet(path: Path, script: str) -> Sheet:
+    """Return the table of a grader's CSV file or workbook. Its roles are the names in `_SHEET_COLUMNS`."""
+    sheet = read_table(path, lambda cells: "username" in map(_name_column, cells), script)
+    names = [] if sheet is None else list(map(_name_column, sheet.headings))
+    if sheet is None or names.count("username") != 1 or names.count("points") != 1:
+        raise InvalidInputError(
+            _("The file needs one visible column named “username” and one named “points”."),
+            hint=_("Use the headings username, version, points and feedback."),
+        )
+    roles = {name: (names.index(name),) for name in _SHEET_COLUMNS if name in names}
+    for line, cells in sheet.rows[:1]:
+        if not join_cells(cells, roles["username"]) and not find_mark(join_cells(cells, roles["points"])):
+            sheet = sheet.with_headings(*sheet.heading_lines, line)  # a row of units
+    maximums = {line for line, cells in sheet.rows if is_maximum_row(cells) and not cells[0].islower()}
+    # Nobody can choose another encoding here.
+    return dataclasses.replace(sheet, roles=roles, left_out=sheet.left_out | maximums, codec="")
 
 
 def _has_seen_total(row: GradingRow, grade: GradeContent) -> bool:
@@ -304,7 +379,7 @@ def _read_version(row: GradingRow, cell: str | None) -> int | None:
             )
         return row.versions[0].number if row.versions else None
     try:
-        return int(cell) if cell else None
+        return read_version(cell)
     except ValueError:
         raise InvalidInputError(_("This student has no submission with that version number.")) from None
 
@@ -468,7 +543,8 @@ class _ScoreImport:
         return {record.student for record, _content in records}
 
     def _update(self, student: int, **changes: Any) -> None:
-        self.lines[student] = dataclasses.replace(self.lines[student], **changes)
+        line = dataclasses.replace(self.lines[student], **changes)
+        self.lines[student] = dataclasses.replace(line, note=line.note or line.remark)
 
 
 def _is_copy_of(line: ReleaseLine, grades: Mapping[int, GradeContent]) -> bool:

@@ -15,14 +15,14 @@ from decimal import Decimal
 from enum import StrEnum
 from html.parser import HTMLParser
 from pathlib import Path
-from typing import Annotated, NamedTuple
+from typing import NamedTuple
 
 import msgspec
 from lxml.html.defs import block_tags
 from lxml.html.defs import tags as html_tags
 
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.i18n import _, decimal_separator
+from lms_desktop.i18n import _, decimal_separator, format_integer
 from lms_desktop.school.limits import MAX_TEXT_LENGTH
 from lms_desktop.text.encoding import decode_bytes
 from lms_desktop.text.markdown import escape_markdown
@@ -70,7 +70,7 @@ class GraderResults(msgspec.Struct, frozen=True):
     """The contents of `results.json`. `stdout` is what the grader printed, from the file beside it."""
 
     score: Decimal | None = None
-    tests: Annotated[tuple[GraderTest, ...], msgspec.Meta(max_length=_MAX_TESTS)] | None = None
+    tests: tuple[GraderTest, ...] | None = None
     output: str | None = None
     output_format: str | None = None
     test_name_format: str | None = None
@@ -126,10 +126,12 @@ def read_results(folder: Path) -> GraderResults:
     if not data:
         raise InvalidInputError(_("The grader wrote no results."), hint=_("See its output in “stdout”."))
     if len(data) > MAX_RESULTS_BYTES:
-        raise InvalidInputError(_("The results are too large."))
+        message = _("The results are larger than {size} MB.")
+        raise InvalidInputError(message.format(size=MAX_RESULTS_BYTES // 10**6))
     try:
         # Real graders write NaN in extra data, raw line breaks in strings, and scores as strings.
         document = json.loads(decode_bytes(data), strict=False)
+        _check_test_count(document)
         results = msgspec.convert(document, GraderResults)
         _check_numbers(results)
     except (ValueError, RecursionError, msgspec.ValidationError) as error:
@@ -148,6 +150,14 @@ def _read_start(path: Path, size: int) -> bytes:
             return file.read(size)
     except OSError as error:
         raise InvalidInputError(_("The file cannot be read."), hint=str(error)) from error
+
+
+def _check_test_count(document: object) -> None:
+    tests = document.get("tests") if isinstance(document, dict) else None
+    if isinstance(tests, list) and len(tests) > _MAX_TESTS:
+        raise InvalidInputError(
+            _("The results have more than {count} tests.").format(count=format_integer(_MAX_TESTS))
+        )
 
 
 def _check_numbers(results: GraderResults) -> None:

@@ -1,8 +1,10 @@
 """Converts rubrics to and from the text of the editor's fields and of CSV files."""
 
+import dataclasses
 import secrets
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
+from unicodedata import normalize
 
 from msgspec import Struct, field
 
@@ -13,17 +15,20 @@ from lms_desktop.assessment.rubrics import (
     Rubric,
     RubricItem,
 )
-from lms_desktop.client.errors import InvalidFileError, InvalidInputError, file_read_error
-from lms_desktop.client.files.csv_export import save_csv, unescape_formula
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError
+from lms_desktop.client.files.csv_export import save_csv
+from lms_desktop.client.grading.marks import PERCENT, find_mark, find_maximum, split_heading
+from lms_desktop.client.grading.offline.grade_sheets import describe_reading
 from lms_desktop.client.grading.points import (
     format_points,
     parse_points,
     parse_points_adjustment,
 )
 from lms_desktop.client.grading.rubrics.rubrics import check_rubric
+from lms_desktop.client.tables.reader import read_table
+from lms_desktop.client.tables.sheet import join_cells
 from lms_desktop.i18n import _
 from lms_desktop.school.limits import MAX_POINTS
-from lms_desktop.text import csv_table
 
 CSV_COLUMNS = ("criterion", "type", "maximum", "item", "points")
 
@@ -144,60 +149,83 @@ async def export_rubric(rubric: Rubric, path: Path) -> Path:
     return await save_csv(path, CSV_COLUMNS, rows)
 
 
-def import_rubric(path: Path, current: Sequence[CriterionText] = ()) -> Rubric:
-    """Read a rubric from a CSV file. Blocking.
+def import_rubric(
+    path: Path, current: Sequence[CriterionText] = (), on_note: Callable[[str], None] = lambda note: None
+) -> Rubric:
+    """Read a rubric from a CSV file or a workbook. Blocking.
 
     A row without a criterion continues the one above. Criteria and items that have the same text as in
     `current` keep their IDs, and so their scores.
+
+    Args:
+        on_note: Called with each sentence about a part of the file that is left out.
 
     Raises:
         InvalidFileError: The file is unreadable or has no criteria.
         InvalidInputError: A value is invalid.
     """
-    criterion_ids = {typed.title: typed.id for typed in current}
-    item_ids = {(typed.title, item.text): item.id for typed in current for item in typed.items}
+    criterion_ids = {_fold_title(typed.title): typed.id for typed in current}
+    item_ids = {(_fold_title(typed.title), item.text): item.id for typed in current for item in typed.items}
     criteria: dict[str, CriterionText] = {}
-    title = ""
-    for row in _read_rows(path):
-        title = row["criterion"] or title
-        if title not in criteria:
+    key = ""
+    for row in _read_items(path, on_note):
+        key = _fold_title(row["criterion"]) or key
+        if key not in criteria:
             kind = CriterionKind.__members__.get(row["type"].upper() or CriterionKind.LEVELS.name)
             if kind is None:
                 types = ", ".join(CriterionKind.__members__).lower()
                 raise InvalidInputError(
-                    _("The type must be one of: {types}.").format(types=types), location=title
+                    _("The type must be one of: {types}.").format(types=types), location=row["criterion"]
                 )
-            criteria[title] = CriterionText(
-                title, kind, row["maximum"], [], criterion_ids.get(title, _new_id())
+            maximum = _as_typed(row["maximum"])
+            criteria[key] = CriterionText(
+                row["criterion"], kind, maximum, [], criterion_ids.get(key, _new_id())
             )
-        item_id = item_ids.pop((title, row["item"]), _new_id())
-        criteria[title].items.append(RubricItemText(row["item"], row["points"], item_id))
+        item_id = item_ids.pop((key, row["item"]), _new_id())
+        points = _as_typed(row["points"], find_maximum(criteria[key].points))
+        criteria[key].items.append(RubricItemText(row["item"], points, item_id))
     return parse_rubric(list(criteria.values()))
 
 
-def _read_rows(path: Path) -> list[dict[str, str]]:
-    hint = _("Choose a CSV file with these columns: {columns}.").format(columns=", ".join(CSV_COLUMNS))
-    try:
-        with path.open("rb") as file:
-            rows = list(csv_table.read_rows(file.read(csv_table.MAX_BYTES + 1)))
-    except OSError as error:
-        raise file_read_error(path.name, error, hint) from error
-    except csv_table.CsvFormatError as error:
-        raise InvalidFileError(str(error), location=path.name) from error
-    headings = [heading.casefold() for heading in rows[0][1]] if rows else []
-    if CSV_COLUMNS[0] not in headings or not rows[1:]:
+def _fold_title(title: str) -> str:
+    return normalize("NFKC", title).casefold()
+
+
+def _as_typed(cell: str, maximum: int | None = None) -> str:
+    """Write a cell's mark as it would be typed, with its sign. Other text is left for `parse_rubric`."""
+    mark = find_mark(cell)
+    if mark is None or (mark.out_of == PERCENT and not maximum):
+        return cell
+    out_of = mark.out_of or PERCENT
+    points = mark.scaled(out_of, (maximum or out_of) if mark.out_of else out_of)
+    return ("+" if cell.startswith("+") else "") + format_points(points)
+
+
+def _column_name(heading: str) -> str:
+    return split_heading(heading)[0].casefold()
+
+
+def _read_items(path: Path, on_note: Callable[[str], None]) -> Iterator[dict[str, str]]:
+    """Yield each row's cells by their names in `CSV_COLUMNS`."""
+    table = read_table(path, lambda cells: CSV_COLUMNS[0] in map(_column_name, cells))
+    if table is None or not table.included_rows:
+        hint = _("Choose a spreadsheet with these columns: {columns}.").format(columns=", ".join(CSV_COLUMNS))
         raise InvalidFileError(_("The file contains no criteria."), location=path.name, hint=hint)
-    for line, cells in rows:
-        if any(cells[len(headings) :]):
+    names = list(map(_column_name, table.headings))
+    columns = {name: (names.index(name),) if name in names else () for name in CSV_COLUMNS}
+    for note in describe_reading(dataclasses.replace(table, roles=columns, codec="")):
+        on_note(note)
+    for line, cells in table.included_rows:
+        if any(cells[len(names) :]):
             message = _(
                 "Line {line} has more columns than the header row. Put quotes around values that "
                 "contain commas."
             )
             raise InvalidFileError(message.format(line=line), location=path.name)
-    blank = dict.fromkeys(CSV_COLUMNS, "")
-    return [
-        blank | dict(zip(headings, map(unescape_formula, cells), strict=False)) for _line, cells in rows[1:]
-    ]
+        row = {name: " ".join(join_cells(cells, held).split()) for name, held in columns.items()}
+        is_units = line == table.rows[0][0] and not row["criterion"] and not find_mark(row["points"])
+        if not is_units:
+            yield row
 
 
 def describe_adjustment(points: int) -> str:

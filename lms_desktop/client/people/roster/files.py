@@ -54,7 +54,8 @@ def read_tables(path: Path, script: str = "") -> tuple[RosterTable, ...]:
     """
     with open_table_file(path) as data:
         tables = _read_oneroster(data) or [
-            suggest_headings(as_roster(sheet)) for sheet in read_sheets(path.name, data, script)
+            suggest_headings(as_roster(sheet))
+            for sheet in read_sheets(path.name, data, script, lambda cells: _is_heading_row(cells, ()))
         ]
         if not any(table.rows for table in tables):
             raise CsvFormatError(_("The roster is empty. It needs one row for each person."))
@@ -97,9 +98,20 @@ def _read_oneroster(data: bytes) -> list[RosterTable]:
 
 
 def as_roster(sheet: Sheet) -> RosterTable:
-    """Collapse the whitespace in a sheet's cells, and find its headings."""
-    cells = tuple((line, [" ".join(cell.split()) for cell in row]) for line, row in sheet.cells)
-    return _find_headings(RosterTable(sheet.title, cells, sheet.merged, sheet.codec, left_out=sheet.left_out))
+    """Collapse the whitespace in a sheet's cells, blank its hidden columns, and find its headings."""
+    visible = sheet.without_hidden_columns()
+    cells = tuple((line, [" ".join(cell.split()) for cell in row]) for line, row in visible.cells)
+    table = RosterTable(
+        sheet.title,
+        cells,
+        sheet.merged,
+        sheet.codec,
+        left_out=sheet.left_out,
+        hidden_lines=sheet.hidden_lines,
+        hidden_columns=sheet.hidden_columns,
+        skipped_sheets=sheet.skipped_sheets,
+    )
+    return _find_headings(table)
 
 
 def _is_heading_row(cells: Sequence[str], below: Sequence[NumberedRow]) -> bool:

@@ -1,0 +1,141 @@
+"""Reads the marks in files and pastes, and the maximums that they state. Typed fields use `points` instead.
+
+A mark keeps all its decimal places until it has been scaled, and is then rounded once.
+"""
+
+import re
+from decimal import ROUND_HALF_UP, Decimal
+from typing import Final, NamedTuple
+
+from lms_desktop.assessment.numbers import plain_digits
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.points import check_points, format_points
+from lms_desktop.client.tables.sheet import HEADING_SEPARATOR
+from lms_desktop.i18n import _
+from lms_desktop.text.folding import fold_text
+
+PERCENT: Final = 100_00
+"""What a percentage is out of, in hundredths."""
+_MAX_BRACKETED: Final = 1000_00  # A larger number in brackets is a year, or one of Canvas's IDs.
+_MAX_QUOTED_LENGTH: Final = 60
+_MAXIMUM: Final = r"\d{1,7}(?:[.,]\d{1,2}0*)?"
+_UNIT: Final = r"(?:points?|pts?\.?|marks?)"
+_MARK: Final = re.compile(
+    r"(?P<value>[-+]?(?:\d{1,7}(?:[.,]\d{0,30})?|[.,]\d{1,30})(?:e[-+]?\d{1,2})?)(?:…|\.\.\.)?"
+    rf"\s*(?:(?P<percent>%)|/\s*(?P<out_of>{_MAXIMUM}))?",
+    re.IGNORECASE,
+)
+_THOUSANDS: Final = re.compile(r"[1-9]\d{0,2}[.,]\d{3}")
+_HEADING_ENDS: Final = tuple(
+    re.compile(rf"(?:{pattern})\s*$", re.IGNORECASE)
+    for pattern in (
+        rf"[(\[]\s*(?:/|max\.?:?|maximum:?|out of)?\s*(?P<out_of>{_MAXIMUM})\s*{_UNIT}?\s*[)\]]",
+        rf"(?:(?<!\d)/|\bout of)\s*(?P<out_of>{_MAXIMUM})\s*{_UNIT}?",  # "Test 12/05" has a date.
+        r"(?P<percent>[(\[]\s*%\s*[)\]]|(?<![\d\s])\s*%|^%)",  # "Essay 30%" has a weight.
+        rf"[(\[]{_UNIT}[)\]]|(?<={HEADING_SEPARATOR})(?:pts?\.?|marks?)",
+    )
+)
+_MAXIMUM_LABEL: Final = re.compile(
+    r"(points? |marks? )?(possible|out of|max\.?|maximum)( (points?|marks?|score|grade))?:?"
+)
+
+
+class CellMark(NamedTuple):
+    """A mark as a cell has it. `out_of` is the maximum that the cell itself states, in hundredths."""
+
+    value: Decimal
+    out_of: int | None = None
+    may_be_thousands: bool = False
+
+    def scaled(self, out_of: int, possible: int) -> int:
+        """Return hundredths of a point out of `possible`, whatever the range. The cell's own maximum wins."""
+        source = self.out_of or out_of
+        hundredths = self.value * 100
+        if source != possible:
+            hundredths = hundredths * possible / source
+        return int(hundredths.to_integral_value(ROUND_HALF_UP))
+
+    def points(self, out_of: int, possible: int, limit: int | None = None) -> int:
+        """Like `scaled`, but raise `InvalidInputError` if the mark is out of range or ambiguous.
+
+        Args:
+            limit: The most points, for an item that allows more than `possible`.
+        """
+        source = self.out_of or out_of
+        if self.may_be_thousands and self.value * 1000 * 100 <= source:
+            raise InvalidInputError(
+                _("{number} could also mean {thousands}.").format(
+                    number=self.value, thousands=int(self.value * 1000)
+                ),
+                hint=_("Write it without a thousands separator, or with two decimal places."),
+            )
+        check_points(self.scaled(source, source), source * limit // possible if limit else source)
+        return min(max(self.scaled(source, possible), 0), limit or possible)
+
+    def describe(self, out_of: int, possible: int) -> str:
+        """Return "18 / 20 → 90 / 100", or only "18 / 20" if the mark is not scaled."""
+        source = self.out_of or out_of
+        steps = ((self.scaled(source, total), total) for total in dict.fromkeys((source, possible)))
+        return " → ".join(f"{format_points(points)} / {format_points(total)}" for points, total in steps)
+
+
+def find_mark(text: str) -> CellMark | None:
+    """Read "16.6666667", "7,5", "15/20" or "60%", in any digits. Return None for anything else."""
+    match = _MARK.fullmatch(plain_digits(text).strip().replace("\N{MINUS SIGN}", "-"))
+    if match is None:
+        return None
+    out_of = _stated_maximum(match)
+    value = Decimal(match["value"].replace(",", "."))
+    if out_of == 0 or abs(value) >= 10**7:
+        return None
+    return CellMark(value, out_of, bool(_THOUSANDS.fullmatch(match[0])))
+
+
+def read_mark(text: str) -> CellMark:
+    """Like `find_mark`, but raise `InvalidInputError` for other text."""
+    mark = find_mark(text)
+    if mark is None:
+        raise InvalidInputError(
+            _("“{text}” is not a valid number of points.").format(text=text.strip()[:_MAX_QUOTED_LENGTH]),
+            hint=_("Use a mark such as 7.5, 15/20 or 60%."),
+        )
+    return mark
+
+
+def find_maximum(text: str) -> int | None:
+    """Read a cell that holds only a maximum, such as "20" or "/20", into hundredths. It is never 0."""
+    mark = find_mark(text)
+    if mark is None:
+        title, out_of = split_heading(text)
+        return None if title else out_of
+    hundredths = mark.scaled(1, 1)
+    return hundredths if mark.out_of is None and hundredths > 0 else None
+
+
+def split_heading(heading: str) -> tuple[str, int | None]:
+    """Split "Oral /20", "Oral (20)" or "Oral (%)" into the title and the maximum, in hundredths.
+
+    A unit without a number, as in "Oral (points)", is only removed.
+    """
+    text = plain_digits(heading)
+    for pattern in _HEADING_ENDS:
+        if match := pattern.search(text[-_MAX_QUOTED_LENGTH:]):
+            out_of = _stated_maximum(match)
+            is_bracketed = match[0].startswith(("(", "["))
+            if out_of == 0 or (is_bracketed and (out_of or 0) > _MAX_BRACKETED):
+                break
+            return text.removesuffix(match[0]).rstrip(" /"), out_of
+    return heading, None
+
+
+def is_maximum_label(text: str) -> bool:
+    """Return whether a cell introduces a row or column of maximums, as "Points Possible" or "Out of" do."""
+    label = " ".join(fold_text(text).split())
+    return bool(_MAXIMUM_LABEL.fullmatch(label)) or label == fold_text(_("Out of"))
+
+
+def _stated_maximum(match: re.Match[str]) -> int | None:
+    parts = match.groupdict()
+    if parts.get("percent"):
+        return PERCENT
+    return int(Decimal(parts["out_of"].replace(",", ".")) * 100) if parts.get("out_of") else None
