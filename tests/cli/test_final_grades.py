@@ -8,7 +8,9 @@ import pytest
 
 from lms_desktop.assessment.grading_scheme import GradingScheme, ScaleStep
 from lms_desktop.cli.main import main
+from lms_desktop.client.courses.course import enrol
 from lms_desktop.client.gradebook import editing
+from lms_desktop.client.people import people
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE
 from tests.e2e.lab import Classroom
 from tests.support.courses.sections import MOVED_ROSTER, add_sections
@@ -83,7 +85,33 @@ def test_the_export_warns_of_what_each_importer_rejects(shell: Shell) -> None:
     warnings = export(shell, "--format canvas --total")[1]
     assert "above 100" not in warnings
     assert "Final Score" not in warnings
-    assert "a column named Final Score." in export(shell, "--format canvas")[1]
+    asyncio.run(gradebook.add_column(shell.room, "Quiz (2)"))
+    warnings = export(shell, "--format canvas")[1]
+    assert "a column named Final Score." in warnings
+    assert "the number in Quiz (2) as an assignment's ID" in warnings
+    assert "only published assignments" in warnings
+    assert "new grade items are out of 100" in export(shell, "--format moodle")[1]
+
+
+def test_canvas_can_identify_students_by_their_number(shell: Shell) -> None:
+    room = shell.room
+    person = people.NewPerson("zoe", "Zoe Ek", student_number="00417")
+    asyncio.run(
+        people.add_people(
+            room.admin, people=[person], on_progress=lambda _done: None, should_stop=lambda: False
+        )
+    )
+    (zoe,) = (row.person for row in asyncio.run(people.list_accounts(room.admin)) if row.username == "zoe")
+    asyncio.run(enrol(room.instructor, course=room.course, students=(zoe,)))
+
+    rows, warnings = export(shell, "--format canvas --total --student-numbers")
+    assert {row[0]: row[2:4] for row in rows[1:]} == {
+        "Mia Larsen": ["", "mia"],
+        "Yusuf Demir": ["", "yusuf"],
+        "Zoe Ek": ["00417", ""],
+    }
+    assert "no student number for Mia Larsen" in warnings
+    assert "00417" not in str(export(shell, "--format canvas --total"))
 
 
 def test_a_roster_import_names_the_students_whose_group_needs_attention(

@@ -8,6 +8,7 @@ from lms_desktop.client.courses.groups import StudentGroup
 from lms_desktop.client.gradebook.book import Gradebook
 from lms_desktop.client.gradebook.export import (
     GradebookFormat,
+    StudentNumbers,
     TotalColumn,
     default_total_title,
     list_import_warnings,
@@ -28,6 +29,7 @@ class GradeExportDialog(Dialog):
 
     Attributes:
         total: Once the dialog is accepted, the column to export, or None for the assignments.
+        numbers: The student numbers, if the user chose to identify the students by them.
     """
 
     def __init__(
@@ -37,10 +39,13 @@ class GradeExportDialog(Dialog):
         book: Gradebook,
         layout: GradebookFormat,
         group: StudentGroup | None,
+        numbers: StudentNumbers,
     ) -> None:
         title = _("Export for Canvas") if layout is GradebookFormat.CANVAS else _("Export for Moodle")
         super().__init__(parent, "grade_export", title, _("&Export ..."), messages)
         self.total: TotalColumn | None = None
+        self.numbers: StudentNumbers | None = None
+        self._known_numbers = numbers
         self._book = book
         self._layout = layout
         self._content = DropDown("grade_export.content", _("Grades"))
@@ -52,13 +57,17 @@ class GradeExportDialog(Dialog):
             "grade_export.title", _("Column title"), default_total_title(book), limits.MAX_TITLE_LENGTH
         )
         self._warnings = Banner()
-        self.add(
-            form_field(_("&Grades"), self._content),
-            form_field(_("Column &title"), self._title),
-            label(_describe_contents(book, group), wrap=True),
-        )
+        self._identifier = DropDown("grade_export.identifier", _("Identify students by"))
+        self._identifier.addItem(_("Username (SIS Login ID)"), "username")
+        self._identifier.addItem(_("Student number (SIS User ID)"), "number")
+        self._identifier.currentIndexChanged.connect(self._show_choice)
+        self.add(form_field(_("&Grades"), self._content), form_field(_("Column &title"), self._title))
+        if layout is GradebookFormat.CANVAS:
+            self.add(form_field(_("&Identify students by"), self._identifier))
+        self.add(label(_describe_contents(book, group), wrap=True))
         self.add_status(self._warnings)
         self._content.currentIndexChanged.connect(self._show_choice)
+        self._title.textChanged.connect(self._show_choice)
         self._show_choice()
         self.on_submit = self._check
 
@@ -71,7 +80,8 @@ class GradeExportDialog(Dialog):
     def _show_choice(self) -> None:
         total = self._chosen_total()
         self._title.setEnabled(total is not None)
-        warnings = list_import_warnings(self._book, self._layout, total)
+        self.numbers = self._known_numbers if self._identifier.currentData() == "number" else None
+        warnings = list_import_warnings(self._book, self._layout, total, self.numbers)
         self._warnings.set_message("\n".join(warnings), "warning")
 
     async def _check(self) -> None:

@@ -22,6 +22,7 @@ from lms_desktop.client.people.roster.files import (
     select_year,
 )
 from lms_desktop.client.people.roster.matching import UsernameSource, identifier_hash
+from lms_desktop.client.people.roster.oneroster import OneRosterExport
 from lms_desktop.client.people.roster.rows import read_entries
 from lms_desktop.client.people.roster.year_classes import YearClasses
 from lms_desktop.client.tables.sheet import MAX_ROWS
@@ -613,3 +614,16 @@ def test_joined_columns_are_remembered() -> None:
     headings = ["Name", "Clan"]
     joined = {RosterField.NAME: (0, 1)}
     assert suggest_mapping(headings, remember_mapping(headings, joined, {})) == joined
+
+
+def test_school_data_sync_roles_end_and_have_a_primary_one() -> None:
+    data = io.BytesIO()
+    with zipfile.ZipFile(data, "w") as archive:
+        archive.writestr("users.csv", "sourcedId,username,givenName,familyName\n1,s1,Ann,Lee\n2,t1,Bo,Ek\n")
+        archive.writestr(
+            "roles.csv",
+            "userSourcedId,role,isPrimary,roleEndDate\n"
+            "1,student,true,2026-10-15\n2,student,false,\n2,teacher,TRUE,\n",
+        )
+    _headings, *rows = OneRosterExport(zipfile.ZipFile(data), 1 << 20).join(None, date(2027, 1, 5))
+    assert [cells[-3:-1] for _line, cells in rows] == [["inactive", "student"], ["", "teacher"]]

@@ -115,7 +115,7 @@ class OneRosterExport:
             return (
                 not _has_ended(row, day),
                 row["role"].lower() not in _RELATIVES,
-                row["roletype"] == "primary",
+                row["roletype"] == "primary" or row["isprimary"].lower() == "true",
             )
 
         rows = self._roles[user["sourcedid"]] or self._enrolments[user["sourcedid"]]
@@ -187,7 +187,8 @@ def _is_active(row: _Cells) -> bool:
 
 
 def _has_ended(row: _Cells, day: date) -> bool:
-    return not _is_active(row) or (_parse_date(row["enddate"]) or day) < day
+    end = row["enddate"] or row["roleenddate"]  # School Data Sync has its own names for OneRoster's columns.
+    return not _is_active(row) or (_parse_date(end) or day) < day
 
 
 def _unique_titles(classes: Sequence[_Cells]) -> dict[str, str]:
