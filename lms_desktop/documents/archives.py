@@ -7,12 +7,17 @@ import zipfile
 from fnmatch import translate
 from pathlib import Path
 
+from lms_desktop.i18n import _, format_integer
+
+MAX_ZIP_MEMBERS = 100_000
+"""For a ZIP file that is opened in memory. `zipfile` lists all members first, which cannot be cancelled."""
 _EOCD = b"PK\x05\x06"
 _EOCD_BYTES = 22
 _EOCD64_BYTES = 56
 _LOCATOR = b"PK\x06\x07"
 _LOCATOR_BYTES = 20
 _MAX_COMMENT = 65_535
+_TAIL_BYTES = _EOCD_BYTES + _MAX_COMMENT + _LOCATOR_BYTES + _EOCD64_BYTES
 _UTF8_NAME = 0x800
 _OS_METADATA_GLOBS = (
     "__MACOSX .DS_Store ._* .AppleDouble .Spotlight-V100 .Trashes .Trash-* .fseventsd .TemporaryItems "
@@ -30,8 +35,19 @@ def central_directory_size(path: Path) -> tuple[int, int]:
     """
     with path.open("rb") as file:
         size = file.seek(0, 2)
-        file.seek(max(size - _EOCD_BYTES - _MAX_COMMENT - _LOCATOR_BYTES - _EOCD64_BYTES, 0))
-        tail = file.read()
+        file.seek(max(size - _TAIL_BYTES, 0))
+        return _read_directory_size(file.read())
+
+
+def describe_excess_members(data: bytes) -> str:
+    """Return a refusal that names the limit if `data` is a ZIP with too many members, or else ""."""
+    with contextlib.suppress(zipfile.BadZipFile):
+        if data.startswith(b"PK") and _read_directory_size(data[-_TAIL_BYTES:])[0] > MAX_ZIP_MEMBERS:
+            return _("The archive has more than {count} files.").format(count=format_integer(MAX_ZIP_MEMBERS))
+    return ""
+
+
+def _read_directory_size(tail: bytes) -> tuple[int, int]:
     end = tail.rfind(_EOCD)
     if end < 0 or len(tail) - end < _EOCD_BYTES:
         raise zipfile.BadZipFile("end of central directory record not found")

@@ -1,7 +1,7 @@
 """`lms-desktop pdfcheck`: validate PDFs in a subprocess, so that a malicious file cannot crash the app.
 
 Each request is a path. The JSON response has either "pages" and "placeholder" (form, portfolio or empty), or
-"problem" (missing, empty, not_pdf, truncated, encrypted, damaged or no_pages).
+"problem" (missing, empty, not_pdf, truncated, encrypted, damaged, no_pages or many_pages).
 """
 
 import json
@@ -14,6 +14,7 @@ from lms_desktop.system.pipe_server import serve_requests
 if TYPE_CHECKING:
     from pypdf import PdfReader
 
+MAX_PDF_PAGES = 20_000
 _TAIL_BYTES = 64 * 1024
 _HEADER_BYTES = 1024
 
@@ -56,6 +57,8 @@ def _parse(path: Path) -> dict[str, object]:
             # A PDF that only restricts editing has an empty user password.
             if reader.is_encrypted and not (reader.decrypt("") and _opens_in_pdfium(path)):
                 return {"problem": "encrypted"}
+            if _declared_pages(reader) > MAX_PDF_PAGES:
+                return {"problem": "many_pages"}
             pages = sum(1 for page in reader.pages if page.mediabox is not None)
             placeholder = placeholder_kind(reader)
     except MemoryError:
@@ -63,6 +66,14 @@ def _parse(path: Path) -> dict[str, object]:
     except Exception:  # a malformed file can raise anything
         return {"problem": "damaged"}
     return {"pages": pages, "placeholder": placeholder} if pages else {"problem": "no_pages"}
+
+
+def _declared_pages(reader: "PdfReader") -> int:
+    """Return the count at the root of the page tree, without walking it. A damaged tree has none."""
+    try:
+        return int(reader.root_object["/Pages"]["/Count"])  # type: ignore[index]
+    except (KeyError, TypeError, ValueError):
+        return 0
 
 
 def _opens_in_pdfium(path: Path) -> bool:

@@ -32,6 +32,7 @@ PRELOADED_MODULES = {
     "gateway": ("lms_desktop.cli.gateway",),
     "pdfcheck": ("lms_desktop.documents.pdf_check", "pypdf"),
     "readcourse": ("lms_desktop.import_export.courses.reader",),
+    "readquestions": ("lms_desktop.import_export.questions.server",),
     "convert": ("lms_desktop.documents.office.converter", "pypdfium2"),
     "makepdf": ("lms_desktop.documents.pdf_converter", "pypdfium2"),
     "openfile": (*(f"lms_desktop.documents.preview.{name}" for name in _PREVIEW_MODULES), "pypdf"),

@@ -23,7 +23,7 @@ from lms_desktop.client.files.folder_scan import ExclusionPolicy, scan
 from lms_desktop.client.files.generated_files import GeneratedKind
 from lms_desktop.client.files.integrity import content_problem, name_problem
 from lms_desktop.documents.office.conversion import UNPREVIEWED_FORMATS, ConversionResult, inspect_document
-from lms_desktop.documents.pdf_check import check_header_and_trailer
+from lms_desktop.documents.pdf_check import MAX_PDF_PAGES, check_header_and_trailer
 from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext
 from lms_desktop.school import limits
@@ -99,6 +99,7 @@ _MESSAGES = {
         N_("The PDF takes too much time or memory to open."),
         N_("Print it to a new PDF, then choose that file."),
     ),
+    "many_pages": (N_("The PDF has more than {pages} pages."), N_("Split it into smaller files.")),
     "no_pages": (
         N_("The PDF has no pages."),
         N_("Save your work as a PDF again, then choose that file."),
@@ -434,17 +435,34 @@ def _apply_pdf_result(pdf: CheckedFile, response: Any) -> CheckedFile | InvalidF
 def file_problem_error(problem: str, name: str) -> InvalidFileError:
     """Build the user-facing error for a problem code such as "empty" or "truncated"."""
     message, hint = _MESSAGES.get(problem, _MESSAGES["damaged"])
-    return InvalidFileError(_(message), location=name, hint=_(hint))
+    return InvalidFileError(
+        _(message).format(pages=format_integer(MAX_PDF_PAGES)), location=name, hint=_(hint)
+    )
+
+
+def require_size_limit(path: Path, max_bytes: int) -> None:
+    """Raise `InvalidFileError` if a file is missing or too large, without reading it. Blocking."""
+    try:
+        size = path.stat().st_size
+    except OSError as error:
+        raise file_read_error(path.name, error) from error
+    if size > max_bytes:
+        raise _larger_than(path, max_bytes)
 
 
 def read_limited(path: Path, max_bytes: int) -> bytes:
     """Read a whole file. Blocking. Raises `InvalidFileError` if it is unreadable or too large."""
+    require_size_limit(path, max_bytes)
     try:
         with path.open("rb") as file:
             data = file.read(max_bytes + 1)
     except OSError as error:
         raise file_read_error(path.name, error) from error
-    if len(data) > max_bytes:
-        message = _("The file is larger than {size} MB.").format(size=max_bytes // 1_000_000)
-        raise InvalidFileError(message, location=path.name, hint=_("Choose a smaller file."))
+    if len(data) > max_bytes:  # A pipe has no size, and a file can grow.
+        raise _larger_than(path, max_bytes)
     return data
+
+
+def _larger_than(path: Path, max_bytes: int) -> InvalidFileError:
+    message = _("The file is larger than {size} MB.").format(size=max_bytes // 1_000_000)
+    return InvalidFileError(message, location=path.name, hint=_("Choose a smaller file."))

@@ -13,6 +13,7 @@ from lms_desktop.client.errors import InvalidFileError, InvalidInputError, file_
 from lms_desktop.client.files.csv_export import formula_escapes
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.tables.sheet import HEADING_SEARCH_ROWS, MAX_COLUMNS, MAX_ROWS, Sheet, fill_down
+from lms_desktop.documents.archives import describe_excess_members
 from lms_desktop.documents.office.conversion import OLE_SIGNATURE, NumberedRow, read_cells
 from lms_desktop.i18n import N_, _
 from lms_desktop.text.csv_table import CsvFormatError, HeadingTest, csv_reader, find_csv_encoding, number_rows
@@ -85,6 +86,8 @@ def open_table_file(path: Path) -> Iterator[bytes]:
 @contextmanager
 def open_zip(data: bytes) -> Iterator[zipfile.ZipFile]:
     """Open a ZIP file of limited size. Any error in the block is raised as `CsvFormatError`."""
+    if refusal := describe_excess_members(data):
+        raise CsvFormatError(refusal)
     try:
         with zipfile.ZipFile(io.BytesIO(data)) as archive:
             if sum(info.file_size for info in archive.infolist()) > MAX_UNPACKED_BYTES:

@@ -12,7 +12,6 @@ from lms_desktop.client.grading.feedback.comment_bank import save_comment
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rubrics import rubrics
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
-from lms_desktop.client.quizzes.bank.import_export import read_question_file
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
 from lms_desktop.demo.content import answers, columns, halving, programming, sorting
 from lms_desktop.demo.content.annotations import annotate_sample
@@ -32,6 +31,7 @@ from lms_desktop.demo.content.homework import (
 from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC, SORTING_RUBRIC
 from lms_desktop.demo.content.timeline import Classroom, Timeline, school_time, week_start
 from lms_desktop.demo.school import ZONE, sample_courses
+from lms_desktop.import_export.questions.reader import read_questions
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment, GradingType, SubmissionType
@@ -187,7 +187,7 @@ async def _publish_search(classroom: Classroom) -> None:
 
 
 async def _publish_searching_quiz(classroom: Classroom, bank: ItemBank) -> None:
-    rows = await read_question_file(resource("courses", "questions.gift"), ())
+    rows = read_questions(resource("courses", "questions.gift").read_bytes())
     await bank.add([row.item for row in rows if row.item])
     plan = QuizPlan(_questions(bank, "Searching"), QuizSettings(minutes=15))
     due = school_time(QUIZ_DAY, DUE_AT)

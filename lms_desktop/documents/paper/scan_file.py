@@ -25,7 +25,7 @@ from lms_desktop.documents.paper.scan_messages import (
     UseLayoutsRequest,
 )
 from lms_desktop.errors import UserFacingError
-from lms_desktop.i18n import N_, _
+from lms_desktop.i18n import N_, _, format_integer
 from lms_desktop.system.limited_process import (
     LimitedProcess,
     ProcessCancelledError,
@@ -47,7 +47,10 @@ _PROBLEMS: Final[dict[ScanProblem, tuple[str, str]]] = {
         N_("The file is not a scan or a photo"),
         N_("Choose a PDF, TIFF, JPEG, PNG or HEIC file."),
     ),
-    "large": (N_("The file is too large"), N_("Scan fewer pages at a time, in greyscale at 200 dpi.")),
+    "large": (
+        N_("The file is too large: the limit is {size} GB and {pages} pages"),
+        N_("Scan fewer pages at a time, in greyscale at 200 dpi."),
+    ),
 }
 
 
@@ -179,4 +182,5 @@ class ScanFile:
 
     def _error(self, problem: ScanProblem) -> UserFacingError:
         message, hint = _PROBLEMS[problem]
-        return UserFacingError(_(message), location=self.name, hint=_(hint))
+        limits = {"size": MAX_SCAN_BYTES // 10**9, "pages": format_integer(MAX_SCAN_PAGES)}
+        return UserFacingError(_(message).format(**limits), location=self.name, hint=_(hint))

@@ -15,7 +15,7 @@ from urllib.parse import unquote, unquote_to_bytes
 from pygments.lexers import get_lexer_by_name
 from pygments.token import Comment, Generic, Keyword, Name, Number, Operator, String
 
-from lms_desktop.documents.archives import is_file_entry, zip_entry_name
+from lms_desktop.documents.archives import describe_excess_members, is_file_entry, zip_entry_name
 from lms_desktop.documents.images import normalize_image
 from lms_desktop.documents.preview.content import (
     TOKEN_CLASSES,
@@ -190,6 +190,8 @@ class ArchiveHandler:
     """Handles ZIP archives. The constructor raises `BadZipFile` if the archive is invalid."""
 
     def __init__(self, data: bytes) -> None:
+        if describe_excess_members(data):
+            raise PreviewError("large")
         self._zip = zipfile.ZipFile(io.BytesIO(data))
 
     def describe(self) -> OpenResult:

@@ -9,12 +9,13 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.items import QuizItem, normalise_category
 from lms_desktop.assessment.numbers import format_number, parse_quantity
+from lms_desktop.assessment.quiz import MAX_BANK_ITEMS
 from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError
 from lms_desktop.assessment.types.blanks import FillInBlanks
 from lms_desktop.assessment.types.numeric import MAX_FIGURES, Numeric, NumericAnswer, exact_number
 from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.errors import UserFacingError
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, format_integer
 from lms_desktop.import_export.questions.html_text import FileFinder, TextImporter
 from lms_desktop.import_export.questions.missing_words import check_missing_words
 from lms_desktop.import_export.questions.student_check import check_student_view, letter_options
@@ -24,6 +25,13 @@ from lms_desktop.wire import encode
 
 class QuestionFileError(UserFacingError):
     """A file has no readable questions."""
+
+
+def require_question_limit(count: int) -> None:
+    """Raise `QuestionFileError` if a bank cannot hold this many questions."""
+    if count > MAX_BANK_ITEMS:
+        message = _("The file has more than {count} questions.").format(count=format_integer(MAX_BANK_ITEMS))
+        raise QuestionFileError(message, hint=_("Add a part of it at a time."))
 
 
 class ConvertedItem(NamedTuple):

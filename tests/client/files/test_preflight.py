@@ -5,10 +5,14 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+from pypdf import PdfWriter
+from pypdf.generic import NameObject, NumberObject
 
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError
 from lms_desktop.client.files import preflight
 from lms_desktop.client.files.blobs import FileEntry
+from lms_desktop.client.files.preflight import file_problem_error
+from lms_desktop.documents.pdf_check import MAX_PDF_PAGES, check_pdf
 from lms_desktop.system import limited_process
 from lms_desktop.system.limited_process import ResourceLimits
 from tests.client import pdfs
@@ -201,3 +205,12 @@ async def test_too_many_files_are_rejected_before_any_is_read(tmp_path: Path) ->
         await preflight.inspect_all([tmp_path / "many"])
     with pytest.raises(InvalidFileError, match="empty"):
         await preflight.inspect_file(tmp_path / "many" / "1.txt")
+
+
+def test_a_pdf_with_too_many_pages_is_refused_by_its_page_count(tmp_path: Path) -> None:
+    writer = PdfWriter()
+    writer.add_blank_page(100, 100)
+    writer.root_object["/Pages"][NameObject("/Count")] = NumberObject(MAX_PDF_PAGES + 1)
+    writer.write(tmp_path / "long.pdf")
+    problem = check_pdf(tmp_path / "long.pdf")["problem"]
+    assert file_problem_error(problem, "long.pdf").message == "The PDF has more than 20,000 pages."

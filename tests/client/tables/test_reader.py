@@ -127,7 +127,8 @@ def test_a_sheet_after_the_last_allowed_one_is_refused(tmp_path: Path) -> None:
 def test_hidden_people_and_columns_stay_out_of_a_roster(tmp_path: Path) -> None:
     cell = "<table:table-cell><text:p>{}</text:p></table:table-cell>".format
     table = (
-        '<table:table table:name="List"><table:table-column/><table:table-column table:visibility="collapse"/>'
+        '<table:table table:name="List"><table:table-column/>'
+        '<table:table-column table:visibility="collapse"/>'
         f"<table:table-row>{cell('Name')}{cell('Class')}</table:table-row>"
         f'<table:table-row table:visibility="filter">{cell("Dev Shah")}{cell("6A")}</table:table-row>'
         f"<table:table-row>{cell('Asha Rao')}{cell('6A')}</table:table-row></table:table>"

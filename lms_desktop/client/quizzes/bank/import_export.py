@@ -2,21 +2,18 @@
 
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
-from itertools import islice
 from pathlib import Path
 from typing import Final
 
 from msgspec.structs import replace
 
 from lms_desktop.assessment.items import QuizItem
-from lms_desktop.assessment.quiz import MAX_BANK_ITEMS
-from lms_desktop.client.errors import InvalidInputError, as_input_error
-from lms_desktop.client.files.preflight import read_limited
+from lms_desktop.client.errors import as_input_error
 from lms_desktop.client.files.printouts import write_file
-from lms_desktop.i18n import _, format_integer
-from lms_desktop.import_export.questions.conversion import ConvertedItem, content_key
+from lms_desktop.client.quizzes.bank.question_files import open_question_file
+from lms_desktop.i18n import _
+from lms_desktop.import_export.questions.conversion import ConvertedItem, content_key, require_question_limit
 from lms_desktop.import_export.questions.moodle_export import MoodleExport
-from lms_desktop.import_export.questions.reader import MAX_IMPORT_BYTES, read_questions
 
 _STEP: Final = 50  # questions between progress reports and chances to cancel
 
@@ -38,12 +35,11 @@ async def read_question_file(
         InvalidFileError: The file is unreadable or too large.
         InvalidInputError: It has no questions, or too many.
     """
-    reader = read_questions(await asyncio.to_thread(read_limited, path, MAX_IMPORT_BYTES))
     known = await asyncio.to_thread(frozenset, map(content_key, list(existing)))
     outdated = await asyncio.to_thread(frozenset, map(content_key, list(edited)))
     results: list[ConvertedItem] = []
-    with as_input_error():
-        while step := await asyncio.to_thread(lambda: list(islice(reader, _STEP))):
+    async with open_question_file(path) as read:
+        while step := (await read("next")).questions:
             for result in step:
                 item = result.item
                 if item and content_key(item) in known:
@@ -54,11 +50,8 @@ async def read_question_file(
                 elif item and not item.category:
                     result = result._replace(item=replace(item, category=path.stem.strip()))
                 results.append(result)
-            if len(results) > MAX_BANK_ITEMS:
-                message = _("The file has more than {count} questions.").format(
-                    count=format_integer(MAX_BANK_ITEMS)
-                )
-                raise InvalidInputError(message, hint=_("Export fewer questions at a time."))
+            with as_input_error():
+                require_question_limit(len(results))
             on_progress(len(results))
     return results
 

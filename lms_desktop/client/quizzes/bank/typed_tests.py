@@ -12,14 +12,13 @@ from msgspec.structs import replace
 from lms_desktop.assessment.items import QuizItem, normalise_category
 from lms_desktop.client.courses.images import store_image
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.files.preflight import read_limited
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.images import embed_images
+from lms_desktop.client.quizzes.bank.question_files import open_question_file
 from lms_desktop.client.session import WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.import_export.questions.conversion import content_key
 from lms_desktop.import_export.questions.gift import is_gift
-from lms_desktop.import_export.questions.reader import MAX_IMPORT_BYTES, is_typed_file, read_typed_file
 from lms_desktop.import_export.questions.typed.items import PartSettings, TypedPart, read_typed_test
 from lms_desktop.import_export.questions.typed.sources import UNREADABLE, TypedSource
 
@@ -28,24 +27,29 @@ _STEP: Final = 50  # questions between progress reports and chances to cancel
 
 async def is_typed_test(path: Path) -> bool:
     """Return whether a file is a Word or text file. Raises `InvalidFileError` if it is unreadable."""
-    return await asyncio.to_thread(lambda: is_typed_file(read_limited(path, MAX_IMPORT_BYTES)))
+    async with open_question_file(path) as read:
+        return (await read("classify")).is_typed
 
 
 async def open_typed_test(path: Path) -> TypedSource:
     """Read a Word or text file. Raises a `UserFacingError` for any other, or for a damaged one."""
-    source = await asyncio.to_thread(lambda: read_typed_file(read_limited(path, MAX_IMPORT_BYTES)))
-    if source is None and path.suffix.lower() == ".pdf":
+    async with open_question_file(path) as read:
+        content = await read("typed")
+    if not content.is_typed and path.suffix.lower() == ".pdf":
         raise InvalidInputError(
             _("Questions cannot be read from a PDF, because its figures and formulas would be lost."),
             hint=_("Copy and paste its text. A scan has no text, but you can print it as a paper test."),
         )
-    if source is None:
+    if not content.is_typed:
         raise InvalidInputError(
             _("This is not a test in a Word (.docx) or text file."),
             hint=_(
                 "Open it and copy its text. For another system's export, use Import in the question bank."
             ),
         )
+    source = TypedSource(content.text)
+    source.images = content.images
+    source.notes = content.notes
     return source
 
 
