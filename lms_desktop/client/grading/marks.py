@@ -20,24 +20,37 @@ _MAX_BRACKETED: Final = 1000_00  # A larger number in brackets is a year, or one
 _MAX_QUOTED_LENGTH: Final = 60
 _MAXIMUM: Final = r"\d{1,7}(?:[.,]\d{1,2}0*)?"
 _UNIT: Final = r"(?:points?|pts?\.?|marks?)"
+_MAX_WORDS: Final = rf"max(?:imum|\.)?(?: (?:{_UNIT}|score|grade))?"
 _MARK: Final = re.compile(
     r"(?P<value>[-+]?(?:\d{1,7}(?:[.,]\d{0,30})?|[.,]\d{1,30})(?:e[-+]?\d{1,2})?)(?:…|\.\.\.)?"
-    rf"\s*(?:(?P<percent>%)|/\s*(?P<out_of>{_MAXIMUM}))?",
+    rf"\s*(?:(?P<percent>%)|(?:(?:/|(?:out )?of)\s*(?P<out_of>{_MAXIMUM}))?\s*{_UNIT}?)",
     re.IGNORECASE,
 )
+_FRACTIONS: Final = {"¼": ".25", "½": ".5", "¾": ".75"}
+_FULLWIDTH: Final = str.maketrans(
+    "．，／％（）［］：", ".,/%()[]:"
+)  # as Chinese and Japanese keyboards type them
+_FRACTION: Final = re.compile(r"\s?([¼½¾])")
+_DATE: Final = re.compile(r"\d{1,4}([-/.])\d\d?\1\d{2,4}|\d\d?-[^\W\d]{3,4}\.?|[^\W\d]{3}-\d\d")
 _THOUSANDS: Final = re.compile(r"[1-9]\d{0,2}[.,]\d{3}")
 _HEADING_ENDS: Final = tuple(
     re.compile(rf"(?:{pattern})\s*$", re.IGNORECASE)
     for pattern in (
-        rf"[(\[]\s*(?:/|max\.?:?|maximum:?|out of)?\s*(?P<out_of>{_MAXIMUM})\s*{_UNIT}?\s*[)\]]",
-        rf"(?:(?<!\d)/|\bout of)\s*(?P<out_of>{_MAXIMUM})\s*{_UNIT}?",  # "Test 12/05" has a date.
+        rf"[(\[]\s*(?:/|{_MAX_WORDS}:?|out of)?\s*(?P<out_of>{_MAXIMUM})\s*{_UNIT}?(?: max\.?)?\s*[)\]]",
+        # "Test 12/05" has a date.
+        rf"(?:(?<!\d)/|\bout of|\bmax(?:imum|\.)?:?)\s*(?P<out_of>{_MAXIMUM})\s*{_UNIT}?",
+        rf"[-–:,]\s+(?P<out_of>{_MAXIMUM})\s*{_UNIT}",  # Without the dash, "Test 2 marks" states nothing.
+        rf"\[Total Pts: (?P<out_of>{_MAXIMUM}) Score\](?: \|\d+)?",  # Blackboard
         r"(?P<percent>[(\[]\s*%\s*[)\]]|(?<![\d\s])\s*%|^%)",  # "Essay 30%" has a weight.
-        rf"[(\[]{_UNIT}[)\]]|(?<={HEADING_SEPARATOR})(?:pts?\.?|marks?)",
     )
 )
-_MAXIMUM_LABEL: Final = re.compile(
-    r"(points? |marks? )?(possible|out of|max\.?|maximum)( (points?|marks?|score|grade))?:?"
+_HEADING_UNIT: Final = re.compile(
+    rf"(?i)(?:(?:{HEADING_SEPARATOR}| )?[(\[]{_UNIT}[)\]]|{HEADING_SEPARATOR}(?:pts?\.?|marks?))\s*$"
 )
+_MAXIMUM_LABEL: Final = re.compile(
+    rf"(({_UNIT} |total )?(possible|out of)( {_UNIT}| score)?|{_UNIT} available|full marks?):?"
+)
+_MAX_LABEL: Final = re.compile(rf"({_UNIT} )?{_MAX_WORDS}:?")
 
 
 class CellMark(NamedTuple):
@@ -81,25 +94,30 @@ class CellMark(NamedTuple):
 
 def find_mark(text: str) -> CellMark | None:
     """Read "16.6666667", "7,5", "15/20" or "60%", in any digits. Return None for anything else."""
-    match = _MARK.fullmatch(plain_digits(text).strip().replace("\N{MINUS SIGN}", "-"))
+    text = plain_digits(_FRACTION.sub(lambda part: _FRACTIONS[part[1]], text)).translate(_FULLWIDTH)
+    match = _MARK.fullmatch(text.strip().replace("\N{MINUS SIGN}", "-"))
     if match is None:
         return None
     out_of = _stated_maximum(match)
     value = Decimal(match["value"].replace(",", "."))
     if out_of == 0 or abs(value) >= 10**7:
         return None
-    return CellMark(value, out_of, bool(_THOUSANDS.fullmatch(match[0])))
+    return CellMark(value, out_of, out_of != PERCENT and bool(_THOUSANDS.fullmatch(match["value"])))
 
 
 def read_mark(text: str) -> CellMark:
     """Like `find_mark`, but raise `InvalidInputError` for other text."""
     mark = find_mark(text)
-    if mark is None:
-        raise InvalidInputError(
-            _("“{text}” is not a valid number of points.").format(text=text.strip()[:_MAX_QUOTED_LENGTH]),
-            hint=_("Use a mark such as 7.5, 15/20 or 60%."),
+    if mark is not None:
+        return mark
+    quoted = text.strip()[:_MAX_QUOTED_LENGTH]
+    if _DATE.fullmatch(quoted):
+        hint = _(
+            "Spreadsheets turn a mark such as 7/10 into a date. Format the column as text, and retype it."
         )
-    return mark
+    else:
+        hint = _("Use a mark such as 7.5, 15/20 or 60%.")
+    raise InvalidInputError(_("“{text}” is not a valid number of points.").format(text=quoted), hint=hint)
 
 
 def find_maximum(text: str) -> int | None:
@@ -117,21 +135,27 @@ def split_heading(heading: str) -> tuple[str, int | None]:
 
     A unit without a number, as in "Oral (points)", is only removed.
     """
-    text = plain_digits(heading)
+    title = _HEADING_UNIT.sub("", heading)
+    text = plain_digits(title).translate(_FULLWIDTH)
     for pattern in _HEADING_ENDS:
         if match := pattern.search(text[-_MAX_QUOTED_LENGTH:]):
             out_of = _stated_maximum(match)
             is_bracketed = match[0].startswith(("(", "["))
             if out_of == 0 or (is_bracketed and (out_of or 0) > _MAX_BRACKETED):
                 break
-            return text.removesuffix(match[0]).rstrip(" /"), out_of
-    return heading, None
+            return text.removesuffix(match[0]).rstrip(" /-–:,"), out_of
+    return title, None
 
 
 def is_maximum_label(text: str) -> bool:
     """Return whether a cell introduces a row or column of maximums, as "Points Possible" or "Out of" do."""
     label = " ".join(fold_text(text).split())
-    return bool(_MAXIMUM_LABEL.fullmatch(label)) or label == fold_text(_("Out of"))
+    return bool(_MAXIMUM_LABEL.fullmatch(label)) or label == fold_text(_("Out of")) or may_mean_highest(text)
+
+
+def may_mean_highest(text: str) -> bool:
+    """Return whether a label such as "Max" can also introduce the highest of the marks."""
+    return bool(_MAX_LABEL.fullmatch(" ".join(fold_text(text).split())))
 
 
 def _stated_maximum(match: re.Match[str]) -> int | None:

@@ -67,6 +67,7 @@ class Sheet:
         if not self.heading_lines:
             return ("",) * max((len(cells) for _line, cells in self.cells), default=0)
         rows = [self._fill_across(line, cells) for line, cells in self.cells if line in self.heading_lines]
+        rows[1:] = ([cell if cell.strip("-–—[]()") else "" for cell in row] for row in rows[1:])  # "no unit"
         stacks = zip_longest(*rows, fillvalue="")
         return tuple(HEADING_SEPARATOR.join(dict.fromkeys(filter(None, stack))) for stack in stacks)
 

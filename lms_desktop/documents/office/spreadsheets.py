@@ -39,6 +39,10 @@ MAX_ROWS: Final = 20_000  # per sheet
 MAX_COLUMNS: Final = 200
 """Of the later columns, one cell per row is kept, so that an import can refuse the sheet."""
 _COLUMN_FORMULA: Final = re.compile(r"[(,;](?P<column>[A-Z]{1,3})\d+:(?P=column)(?P<last>\d+)[,;)]")
+_SHOWN_MAXIMUM: Final = re.compile(
+    r'(?:General|[0#.,]+) ?" ?/ ?(?P<text>[1-9]\d*) ?"|[?#0]+/(?P<denominator>[1-9]\d*)'
+)
+"""Number formats that display a mark with its maximum, such as `0.0"/20"` and `??/20`."""
 
 _Cell = tuple[int, int, str]
 """A 1-based line, a zero-based column and the text."""
@@ -172,6 +176,10 @@ def _cell_text(value: Any, number_format: str) -> str:
         return "" if value is None else str(value).strip().removesuffix(" 00:00:00")
     if is_percentage(number_format):
         return f"{value * 100:.15g}%"  # 85% must not become 0.85 points.
+    if shown := _SHOWN_MAXIMUM.fullmatch(re.sub(r"\\(.)", r'"\1"', number_format).replace('""', "")):
+        if shown["text"]:
+            return f"{value:.15g}/{shown['text']}"
+        return f"{value * int(shown['denominator']):.15g}/{shown['denominator']}"  # 15/20 is stored as 0.75.
     if value == int(value):
         width = len(number_format) if re.fullmatch("0+", number_format) else 0
         return str(int(value)).zfill(width)

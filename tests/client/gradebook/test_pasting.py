@@ -191,6 +191,11 @@ def test_each_column_has_its_own_maximum() -> None:
     assert [edit.mark.points for edit in plan("Oral /20\n18\n15/30\n60%").edits] == [900, 500, 600]
 
 
+def test_a_percentage_does_not_change_what_its_neighbours_are_out_of() -> None:
+    edits = plan("Name|Oral\nMia Larsen|6.666666\nYusuf Demir|60%").edits
+    assert [edit.mark.points for edit in edits] == [667, 600]
+
+
 def test_a_chosen_column_waits_for_its_maximum() -> None:
     chosen = {"roles": {"name": (0,), "0": (1,)}}
     assert readings("Name|Mark /20\nMia Larsen|18", **chosen) == ["Oral: 18 / 20 → 9 / 10"]
@@ -227,3 +232,41 @@ def test_repeated_headings_continue_a_table() -> None:
 
 def test_a_row_without_a_name_says_so() -> None:
     assert plan("Name|Oral\nMia Larsen|7\n|7").edits[-1].error == "This row names no student."
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Name|Oral\nMia Larsen|8\nYusuf Demir|4\nAverage|6\nMax|8",
+        "First name|Surname|Oral\nMax|Weber|9\nMia|Larsen|8\nYusuf|Demir|4",
+        "First name|Surname|Oral\nMia|Larsen|8\nMax|Weber|9\nYusuf|Demir|4",
+        "Name|Oral|Resit|Max\nMia Larsen|8|9|9\nYusuf Demir|4|3|4",
+    ],
+)
+def test_a_highest_mark_or_a_boy_named_max_is_not_the_maximum(text: str) -> None:
+    assert [edit.mark.points for edit in plan(text).edits if edit.is_change] == [800, 400]
+
+
+def test_a_column_of_maximums_belongs_to_the_marks_before_it() -> None:
+    assert readings("Name|Oral|Out of|Essay|Out of\nMia Larsen|4|5|8|40") == [
+        "Oral: 4 / 5 → 8 / 10",
+        "Essay: 8 / 40 → 2 / 10",
+    ]
+    assert readings("Name|Oral (10)|Total|Out of\nMia Larsen|4|24|40") == ["Oral: 4 / 10"]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Name|Oral|Total|Out of\nMia Larsen|4|24|40",
+        "Name|Oral\nMia Larsen|4\nMax|5",
+        "Name|Oral\nDate|7 Oct\nPoints|5\nMia Larsen|4",
+        "Class 7A|Max marks: 5\nName|Oral\nMia Larsen|4",
+        "Total marks|5\nName|Sex|Oral\nMia Larsen|F|4",
+        "Oral test (out of 5)\nName|Oral\nMia Larsen|4",
+        "Nom|Oral\nBarème|5\nMia Larsen|4\nYusuf Demir|5\nA|1\nB|2",
+    ],
+)
+def test_a_number_that_may_be_the_maximum_is_asked_about(text: str) -> None:
+    assert [scale.is_missing for scale in plan(text).scales] == [True]
+    assert saved(text) == ""

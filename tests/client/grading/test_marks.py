@@ -18,6 +18,10 @@ from lms_desktop.client.grading.marks import read_mark, split_heading
         ("15/20", 100, 7500),
         ("7,5 / 10", 20, 7500),
         ("60 %", 20, 6000),
+        ("7½", 10, 7500),
+        ("７．５／１０", 20, 7500),
+        ("15 pts", 20, 7500),
+        ("15 out of 20", 100, 7500),
         ("١٥/٢٠", 100, 7500),
     ],
 )
@@ -43,14 +47,25 @@ def test_a_doubtful_mark_is_refused(text, out_of, message):
 
 @pytest.mark.parametrize(
     "heading",
-    ["Oral /20", "Oral/20", "Oral (20)", "Oral [/20]", "Oral (max. 20)", "Oral (20 pts)", "Oral out of 20,0"],
+    [
+        *("Oral /20", "Oral/20", "Oral (20)", "Oral [/20]", "Oral (max. 20)", "Oral (20 pts)"),
+        *("Oral out of 20,0", "Oral - 20 marks", "Oral, max 20", "Oral (Max marks: 20)"),
+        "Oral [Total Pts: 20 Score] |48213",
+    ],
 )
 def test_a_heading_states_its_maximum(heading):
     assert split_heading(heading) == ("Oral", 2000)
 
 
+@pytest.mark.parametrize("text", ["2026-10-07", "07/10/2026", "10-Jul"])
+def test_a_mark_that_became_a_date_is_explained(text):
+    with pytest.raises(InvalidInputError) as raised:
+        read_mark(text)
+    assert "into a date" in raised.value.hint
+
+
 @pytest.mark.parametrize(
-    "heading", ["Test 12/05", "Exam (2026)", "Essay 30%", "Essay (30%)", "Oral /0", "Lab 2"]
+    "heading", ["Test 12/05", "Exam (2026)", "Essay 30%", "Essay (30%)", "Oral /0", "Lab 2 marks"]
 )
 def test_a_date_a_year_or_a_weight_is_no_maximum(heading):
     assert split_heading(heading) == (heading, None)

@@ -145,3 +145,12 @@ def test_hidden_people_and_columns_stay_out_of_a_roster(tmp_path: Path) -> None:
 def test_one_column_of_names_keeps_its_commas(tmp_path: Path) -> None:
     (tmp_path / "list.csv").write_text("Name\nLarsen, Mia\nDemir, Yusuf\n")
     assert read_tables(tmp_path / "list.csv")[0].values(0) == ["Larsen, Mia", "Demir, Yusuf"]
+
+
+def test_a_number_format_that_shows_a_maximum_keeps_it() -> None:
+    book = openpyxl.Workbook()
+    formats = {'0.0"/20"': 15, 'General" / 20"': 15, r"0\/\2\0": 15, "??/20": 0.75, "# ?/2": 7.5}
+    for column, (number_format, value) in enumerate(formats.items(), 1):
+        book.active.cell(1, column, value).number_format = number_format
+    book.save(data := io.BytesIO())
+    assert read_sheets("marks.xlsx", data.getvalue())[0].cells == ((1, [*["15/20"] * 4, "7.5"]),)

@@ -107,6 +107,8 @@ def test_a_rubric_joins_titles_that_differ_in_case_and_rounds_formulas(tmp_path)
 async def test_a_stated_maximum_scales_the_marks(classroom, tmp_path):
     for text in (
         "Name,Points /10\nMia Larsen,9\nYusuf Demir,6",
+        "Name,Points /10\n,-\nMia Larsen,9\nYusuf Demir,6",
+        "Name,Points /10\n,(pts)\nMia Larsen,9\nYusuf Demir,6",
         "Name,Points (%)\nMia Larsen,90\nYusuf Demir,60",
         "Name,Points\n,/10\nMia Larsen,9\nYusuf Demir,6",
         "Name,Points\nPoints Possible,50\nMia Larsen,45\nYusuf Demir,30",

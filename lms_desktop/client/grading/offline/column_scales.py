@@ -4,8 +4,10 @@ A mark on a guessed scale looks like any other grade. So a column has a scale on
 states one, or if its heading names the grade item exactly and nothing in the file suggests another.
 """
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import Final
 
 from lms_desktop.client.errors import InvalidInputError
@@ -14,14 +16,18 @@ from lms_desktop.client.grading.marks import (
     find_mark,
     find_maximum,
     is_maximum_label,
+    may_mean_highest,
     read_mark,
     split_heading,
 )
-from lms_desktop.client.tables.sheet import Sheet, join_cells
+from lms_desktop.client.tables.sheet import MAX_HEADING_ROWS, Sheet, join_cells
+from lms_desktop.documents.office.conversion import NumberedRow
 from lms_desktop.i18n import _
 
 POSSIBLE_ROLE: Final = "possible"
 """The role of a column that has each row's maximum."""
+_NOT_MARKS: Final = ("name", "id", "username", "version", "grade_id", "feedback")  # roles
+_POINTS_LABEL: Final = re.compile(r"(?i)(total|(total )?(points|marks)):?")  # as in Google Classroom's export
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,18 +81,20 @@ def find_scale(sheet: Sheet, column: int, possible: int, *, names_item: bool) ->
     marks = {line: mark for line, text in cells if (mark := find_mark(text))}
     bare_lines = {line for line, mark in marks.items() if mark.out_of is None}
     in_cells = {mark.out_of for mark in marks.values() if mark.out_of}
+    highest = max((marks[line].scaled(1, 1) for line in bare_lines), default=0)
+    # Beside 9/10, a bare 6 is probably out of 10 too. A percentage says nothing about its neighbours.
+    shared = {out_of for out_of in in_cells if out_of >= highest and not (bare_lines and out_of == PERCENT)}
     by_line: dict[int, int] = {}
     if column in sheet.out_of:
         out_of = find_maximum(sheet.out_of[column])
     elif stated := _stated_maximums(sheet, column, names_item):
         out_of = _only(stated)
-    elif by_line := _row_maximums(sheet):
+    elif by_line := _row_maximums(sheet, column):
         out_of = _only(set(by_line.values()))
-    elif (names_item or not sheet.has_headings) and in_cells | set(_hints(sheet, column)) <= {possible}:
+    elif (names_item or not sheet.has_headings) and shared | set(_hints(sheet, column)) <= {possible}:
         out_of = possible
     else:
-        # Among percentages, a bare 12 may as well be points.
-        out_of = _only(in_cells) if PERCENT not in in_cells or not bare_lines else None
+        out_of = _only(shared)
     is_missing = out_of is None and not bare_lines <= by_line.keys()
     return ColumnScale(column, sheet.column_title(column), possible, out_of, by_line, is_missing)
 
@@ -94,7 +102,18 @@ def find_scale(sheet: Sheet, column: int, possible: int, *, names_item: bool) ->
 def is_maximum_row(cells: Sequence[str]) -> bool:
     """Return whether a row holds each column's maximum, as the second row of Canvas's gradebook does."""
     label, *others = filter(None, cells) if any(cells) else ("",)
+    if may_mean_highest(label) and others and not find_maximum(others[0]):
+        return False  # Max is also a first name.
     return is_maximum_label(label) and any(map(find_maximum, others))
+
+
+def _label(cells: Sequence[str]) -> str:
+    return next(filter(None, cells), "")
+
+
+def _may_be_statistic(sheet: Sheet, line: int, cells: Sequence[str]) -> bool:
+    """Return whether a row of maximums is a "Max" below some marks, where it often follows their average."""
+    return may_mean_highest(_label(cells)) and any(first < line for first, _cells in sheet.included_rows[:1])
 
 
 def _only(values: set[int]) -> int | None:
@@ -103,31 +122,67 @@ def _only(values: set[int]) -> int | None:
 
 def _stated_maximums(sheet: Sheet, column: int, names_item: bool) -> set[int]:
     """Return what the heading and any row of maximums say, and the rows' own if those contradict them."""
-    skipped = (cells for line, cells in sheet.cells if line in sheet.left_out or _is_above(sheet, line))
-    stated = {find_maximum(join_cells(cells, [column])) for cells in skipped if is_maximum_row(cells)}
+    stated = {
+        find_maximum(join_cells(cells, [column]))
+        for line, cells in _maximum_rows(sheet)
+        if not _may_be_statistic(sheet, line, cells)
+    }
     if not names_item and column < len(sheet.headings):  # "Quiz (2)" can be a title.
         stated.add(split_heading(sheet.headings[column])[1])
     maximums = set(filter(None, stated))
-    return maximums | set(_row_maximums(sheet).values()) if maximums else maximums
+    return maximums | set(_row_maximums(sheet, column).values()) if maximums else maximums
 
 
-def _is_above(sheet: Sheet, line: int) -> bool:
-    return line < min(sheet.heading_lines, default=0)
+def _maximum_rows(sheet: Sheet) -> list[NumberedRow]:
+    skipped = (*sheet.above, *(row for row in sheet.rows if row[0] in sheet.left_out))
+    return [(line, cells) for line, cells in skipped if is_maximum_row(cells)]
 
 
-def _row_maximums(sheet: Sheet) -> dict[int, int]:
-    columns = (sheet.roles or {}).get(POSSIBLE_ROLE, ())
+def _row_maximums(sheet: Sheet, column: int) -> dict[int, int]:
+    """Return each line's maximum. A column of maximums belongs to the nearest marks before it, if any."""
+    roles = sheet.roles or {}
+    labelled = [index for index, heading in enumerate(sheet.headings) if is_maximum_label(heading)]
+    if len(labelled) > 1 and column + 1 in labelled:  # "Oral, Out of, Essay, Out of"
+        return _read_maximums(sheet, [column + 1])
+    columns = roles.get(POSSIBLE_ROLE, ())
+    not_marks = {index for role in _NOT_MARKS for index in roles.get(role, ())}
+    earlier = (index for index in reversed(range(min(columns, default=0))) if index not in not_marks)
+    owners = (index for index in earlier if index == column or any(map(find_mark, sheet.values(index))))
+    return _read_maximums(sheet, columns) if next(owners, column) == column else {}
+
+
+def _read_maximums(sheet: Sheet, columns: Sequence[int]) -> dict[int, int]:
     maximums = {line: find_maximum(join_cells(cells, columns)) for line, cells in sheet.included_rows}
     return {line: maximum for line, maximum in maximums.items() if maximum}
 
 
+def _title_hints(cells: Sequence[str]) -> Iterator[int]:
+    """Yield the maximums in a row above the headings: "Oral out of 20", "Max marks: 20" or "Out of | 20"."""
+    for cell in cells:
+        out_of = split_heading(cell)[1]
+        if out_of and not re.search(r"\(\d+\)$", cell):  # "Class 7A (28)" counts students.
+            yield out_of
+    parts = [part.strip() for cell in cells for part in cell.split(":") if part.strip()]
+    for label, value in pairwise(parts):
+        if (is_maximum_label(label) or _POINTS_LABEL.fullmatch(label)) and (out_of := find_maximum(value)):
+            yield out_of
+
+
 def _hints(sheet: Sheet, column: int) -> Iterator[int]:
-    """Yield numbers that may be the column's maximum: one in a title, or in a first row without a name."""
+    """Yield numbers that may be the column's maximum, although the file does not clearly say so."""
+    yield from _read_maximums(sheet, (sheet.roles or {}).get(POSSIBLE_ROLE, ())).values()
+    highest = max(filter(None, map(find_maximum, sheet.values(column))), default=0)
+    for _line, cells in _maximum_rows(sheet):
+        out_of = find_maximum(join_cells(cells, [column]))
+        if out_of and (out_of != highest or " " in _label(cells)):  # "Max marks" is rarely a statistic.
+            yield out_of
     for _line, cells in sheet.above:
-        for cell in cells:
-            out_of = split_heading(cell)[1]
-            if out_of and not cell.endswith(")"):  # "Class 7A (28)" counts students.
-                yield out_of
+        if not (is_maximum_row(cells) and join_cells(cells, [column])):
+            yield from _title_hints(cells)
+    for _line, cells in sheet.rows[:-1][:MAX_HEADING_ROWS]:  # A total in the last row adds up the marks.
+        out_of = find_maximum(join_cells(cells, [column]))
+        if out_of and _POINTS_LABEL.fullmatch(_label(cells)):
+            yield out_of
     has_names = any(not find_mark(cells[0]) and cells[0] for _line, cells in sheet.rows[1:])
     if sheet.has_headings and has_names:
         _line, first = sheet.rows[0]

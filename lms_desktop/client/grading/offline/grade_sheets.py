@@ -15,7 +15,7 @@ from typing import Generic, Protocol, TypeVar
 
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.name_matching import NamedPerson, PersonMatcher
-from lms_desktop.client.grading.marks import is_maximum_label, split_heading
+from lms_desktop.client.grading.marks import find_maximum, is_maximum_label, may_mean_highest, split_heading
 from lms_desktop.client.grading.offline.column_scales import (
     POSSIBLE_ROLE,
     ColumnScale,
@@ -179,7 +179,16 @@ class GradeSheetMatcher(Generic[S]):
         """Return the scale of the column that has a role, for an item that is worth `possible` hundredths."""
         column = (sheet.roles or {})[role][0]
         names_item = role in self._roles_titled(join_cells(sheet.headings, [column]))
+        names_item = names_item and not self._may_start_with_maximum(sheet, column, possible)
         return find_scale(sheet, column, possible, names_item=names_item)
+
+    def _may_start_with_maximum(self, sheet: Sheet, column: int, possible: int) -> bool:
+        """Return whether a row above the students has a number that no mark exceeds, whatever its label."""
+        marks = list(filter(None, map(find_maximum, sheet.values(column))))
+        if len(marks) < MIN_NUMBERED_ROWS or max(marks) == possible or not has_student_columns(sheet):
+            return False
+        top = takewhile(lambda row: not self._match_row(sheet, *row).student, sheet.included_rows)
+        return any(find_maximum(join_cells(cells, [column])) == max(marks) for _line, cells in top)
 
     def with_headings(self, sheet: Sheet) -> Sheet:
         """Choose the heading rows, which come before the first student. Leave out any row of maximums."""
@@ -316,7 +325,7 @@ class GradeSheetMatcher(Generic[S]):
     def _has_marks_heading(self, sheet: Sheet, column: int) -> bool:
         """Marks on a larger scale than the item's could otherwise be taken for students' numbers."""
         heading = join_cells(sheet.headings, [column])
-        return bool(self._roles_named(heading) or split_heading(heading)[1])
+        return bool(self._roles_named(heading) or split_heading(heading)[1] or is_maximum_label(heading))
 
     def _roles_titled(self, heading: str) -> list[str]:
         """Return the roles that a heading names, without stating a maximum."""
@@ -329,15 +338,14 @@ class GradeSheetMatcher(Generic[S]):
         return next(filter(None, named), [])
 
     def _roles_named(self, heading: str) -> list[str]:
-        named = self._roles_titled(heading) or self._roles_titled(split_heading(heading)[0])
-        return named or ([POSSIBLE_ROLE] if is_maximum_label(heading) else [])
+        return self._roles_titled(heading) or self._roles_titled(split_heading(heading)[0])
 
     def _match_headings(self, sheet: Sheet, identifying: Collection[int]) -> ColumnRoles:
         """An unknown heading gets no role, even above the only numbers: they may be the students' ages."""
         named = {
-            column: self._roles_named(heading)
+            column: self._roles_named(heading) or ([POSSIBLE_ROLE] if is_maximum_label(heading) else [])
             for column, heading in enumerate(sheet.headings)
-            if heading and column not in identifying
+            if heading and column not in identifying and not _is_best_attempt(sheet, column)
         }
         counts = Counter(role for roles in named.values() for role in roles)
         return {
@@ -443,6 +451,15 @@ class GradeSheetMatcher(Generic[S]):
                 row, problem=problem.format(usernames=", ".join(each.username for each in fitting))
             )
         return replace(row, student=fitting[0])
+
+
+def _is_best_attempt(sheet: Sheet, column: int) -> bool:
+    """Return whether a column such as "Max" only repeats one of each student's marks."""
+    if not may_mean_highest(sheet.headings[column]) or len(set(sheet.values(column))) < 2:
+        return False
+    return all(
+        cells[column] in cells[:column] for _line, cells in sheet.included_rows if join_cells(cells, [column])
+    )
 
 
 def _prefer_declared_names(
