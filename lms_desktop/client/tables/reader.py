@@ -183,6 +183,7 @@ def _read_workbook(data: bytes) -> Iterator[Sheet]:
             hidden_lines=hidden_lines,
             hidden_columns=sheet.hidden_columns & filled,
             skipped_sheets=hidden_sheets,
+            lacks_results=sheet.lacks_results,
         )
 
 

@@ -38,6 +38,7 @@ class Sheet:
         hidden_lines: The rows that the workbook hides or filters out. They start in `left_out`.
         hidden_columns: They get no role unless the user chooses one.
         skipped_sheets: The titles of the workbook's sheets that are not offered.
+        lacks_results: Some cells are blank because their formulas have never been calculated.
     """
 
     title: str
@@ -52,6 +53,7 @@ class Sheet:
     hidden_lines: frozenset[int] = frozenset()
     hidden_columns: frozenset[int] = frozenset()
     skipped_sheets: tuple[str, ...] = ()
+    lacks_results: bool = False
 
     @property
     def has_headings(self) -> bool:
@@ -115,7 +117,7 @@ class Sheet:
         return replace(self, cells=cells)
 
     def describe_hidden(self) -> Iterator[str]:
-        """Yield sentences that name the hidden rows, columns and sheets that are not imported."""
+        """Yield sentences about hidden rows, columns and sheets, and formulas that have no results."""
         if lines := sorted(self.hidden_lines & self.left_out):
             yield _("Hidden rows are not imported: {names}.").format(names=_summarize(map(str, lines)))
         used = {column for columns in (self.roles or {}).values() for column in columns}
@@ -124,6 +126,8 @@ class Sheet:
             yield _("Hidden columns are not imported: {names}.").format(names=letters)
         if self.skipped_sheets:
             yield _("Sheets that are not imported: {names}.").format(names=_summarize(self.skipped_sheets))
+        if self.lacks_results:
+            yield _("Some formulas have no results yet. Open the file in a spreadsheet program and save it.")
 
     def with_headings(self, *lines: int) -> Self:
         """Read exactly these lines as the headings, and forget what the columns meant."""

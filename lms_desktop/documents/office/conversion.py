@@ -89,6 +89,7 @@ class Worksheet(NamedTuple):
     hidden_lines: frozenset[int] = frozenset()
     hidden_columns: frozenset[int] = frozenset()
     is_hidden: bool = False
+    lacks_results: bool = False  # Scripts write formulas without calculating them.
 
 
 class ConversionResult(msgspec.Struct):

@@ -87,6 +87,7 @@ class _SheetParser(WorkSheetParser):  # type: ignore[misc]
             source, reader.shared_strings, data_only=True, epoch=reader.wb.epoch, date_formats=dates
         )
         self.summaries = _ColumnSummaries()
+        self.lacks_results = False
 
     def parse_formatting(self, element: Any) -> None:
         pass
@@ -98,6 +99,7 @@ class _SheetParser(WorkSheetParser):  # type: ignore[misc]
         cell = super().parse_cell(element)
         if formula := element.findtext(FORMULA_TAG):
             self.summaries.add(cell["row"], cell["column"] - 1, formula)
+            self.lacks_results |= cell["value"] is None and element.get("t") != "str"  # "" is a result.
         return cell
 
 
@@ -162,7 +164,15 @@ def _read_sheet(title: str, parser: _SheetParser, formats: Mapping[int, str]) ->
         for span in filter(_is_hidden, parser.column_dimensions.values())
         for column in range(int(span["min"]) - 1, min(int(span.get("max", span["min"])), MAX_COLUMNS))
     )
-    return Worksheet(title, rows, merged, parser.summaries.lines, hidden_lines, hidden_columns)
+    return Worksheet(
+        title,
+        rows,
+        merged,
+        parser.summaries.lines,
+        hidden_lines,
+        hidden_columns,
+        lacks_results=parser.lacks_results,
+    )
 
 
 def _is_hidden(attributes: Mapping[str, str]) -> bool:

@@ -154,3 +154,8 @@ def test_a_number_format_that_shows_a_maximum_keeps_it() -> None:
         book.active.cell(1, column, value).number_format = number_format
     book.save(data := io.BytesIO())
     assert read_sheets("marks.xlsx", data.getvalue())[0].cells == ((1, [*["15/20"] * 4, "7.5"]),)
+
+
+def test_a_formula_that_was_never_calculated_is_reported(tmp_path: Path) -> None:
+    (sheet,) = read_sheets("a.xlsx", write_workbook(tmp_path, {"7A": ["Asha Rao|=50/3"]}).read_bytes())
+    assert "formulas have no results" in " ".join(sheet.describe_hidden())

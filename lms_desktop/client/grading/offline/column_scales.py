@@ -64,7 +64,7 @@ class ColumnScale:
             self.read(line, text)
         except InvalidInputError:
             return text
-        return read_mark(text).describe(self.by_line.get(line, self.out_of) or 0, self.possible)
+        return read_mark(text).describe(self.by_line.get(line) or self.out_of or 0, self.possible)
 
     @property
     def question(self) -> str:
