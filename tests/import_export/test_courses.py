@@ -560,3 +560,16 @@ def test_front_matter_is_the_title_and_not_text(tmp_path: Path, newline: str) ->
     assert loops.notes == ("Settings left out: minutes.",)
     assert key.staff_only
     assert "Between two rules." in ruled.text
+
+
+def test_an_unlisted_moodle_page_is_staff_only_unless_a_visible_one_links_to_it(tmp_path: Path) -> None:
+    backup = MoodleBackup()
+    backup.section("Week 1")
+    unlisted = tags(visibleoncoursepage=0)
+    linked = backup.add("page", "Linked", module=unlisted, content="<p>More</p>")
+    backup.add("page", "Unlinked", module=unlisted, content="<p>Key</p>")
+    chapter = f'<chapters><chapter id="1">{tags(title="Chapter", content="Key")}</chapter></chapters>'
+    backup.add("book", "Book", chapter, module=unlisted)
+    backup.add("page", "Start", content=f'<a href="$@PAGEVIEWBYID*{linked}@$">More</a>')
+    items = read_source(pack(tmp_path / "a.mbz", backup.finish()), tmp_path).model.items
+    assert [item.title for item in items if item.staff_only] == ["Unlinked", "Book", "Chapter"]

@@ -97,7 +97,7 @@ class SourceItem:
         category: The key of its grade category, or None if it does not count.
         is_untitled: Students saw only its text.
         is_link_only: Students could open it, but it was not listed.
-        needs_link: It becomes a draft unless links lead to it from a published item.
+        needs_link: It becomes Staff only unless links lead to it from a published item.
     """
 
     key: str
@@ -149,7 +149,9 @@ class SourceItem:
     def inherit(self, parent: "SourceItem") -> None:
         """Hide the item, or make it a draft, if its `parent` is hidden or a draft."""
         self.published &= parent.published
-        if parent.staff_only is None:
+        if parent.needs_link:  # Links that lead to the parent are not followed to its parts.
+            self.keep_for_staff(_("Staff only: students could reach it only through a link."))
+        elif parent.staff_only is None:
             self.keep_as_draft(parent.draft_reason)
         elif parent.kind is Kind.SECTION:
             self.keep_for_staff(parent.draft_reason, StaffOnly.WITH_SECTION)

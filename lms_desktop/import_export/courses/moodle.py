@@ -407,5 +407,7 @@ def _read_visibility(entry: SourceItem, element: Element, visible_tag: str = "vi
     if child_text(element, visible_tag) == "0":
         entry.hide()
     elif child_text(element, "visibleoncoursepage") == "0":
-        entry.published, entry.is_link_only = False, not entry.draft_reason
-        entry.keep_for_staff(_("Staff only: students could reach it only through a link."))
+        entry.published = False
+        entry.is_link_only = not entry.draft_reason
+        entry.needs_link = True
+        entry.keep_as_draft(_("Draft: students could reach it only through a link."))

@@ -563,11 +563,11 @@ class CopyCourseDialog(FormDialog):
                 None,
                 gap=16,
             ),
-            self.table,
-            self._counts,
             form_field(
                 _("Published &items"), self.publishing, _("Drafts that were not scheduled become Staff only.")
             ),
+            self.table,
+            self._counts,
             self.comments,
         )
         self.add_status(self._note)
@@ -620,7 +620,7 @@ class CopyCourseDialog(FormDialog):
             FormAutosave(self, self.context, str(self._course))
         self._plan = plan
         self.table.set_rows(plan.assignments)
-        self.table.fit_to_rows(6)
+        self.table.fit_to_rows(4)
         self._update_summary()
         self.submit_button.setEnabled(True)
         self.fit_to_content()

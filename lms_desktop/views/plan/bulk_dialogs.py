@@ -25,7 +25,8 @@ from lms_desktop.views.widgets.tables import Column, Table
 
 BulkAction = Callable[[Progress], Awaitable[bulk.BulkResult]]
 STAFF_ONLY_HINT = N_("To show a Staff only item to students, use its own Publish button.")
-_LISTED_ROWS = 8
+_LISTED_ROWS = 9
+_SKIPPED_ROWS = 3
 
 
 class BulkDialog(Dialog):
@@ -60,11 +61,12 @@ class BulkDialog(Dialog):
         self.setAccessibleDescription(f"{titles}\n\n{prompt.message}".strip())
         if prompt.message:
             self.add(label(prompt.message, wrap=True, selectable=True))
-        self.add(_list_titles("bulk_dialog.items", _("Items"), items, _LISTED_ROWS // (2 if skipped else 1)))
+        rows = _LISTED_ROWS - min(len(skipped), _SKIPPED_ROWS)
+        self.add(_list_titles("bulk_dialog.items", _("Items"), items, rows))
         if skipped:
             heading = _("Left out as Staff only")
             self.add(
-                _list_titles("bulk_dialog.skipped", heading, skipped, _LISTED_ROWS // 2),
+                _list_titles("bulk_dialog.skipped", heading, skipped, _SKIPPED_ROWS),
                 label(_(STAFF_ONLY_HINT), "small", wrap=True),
             )
         self.add_status(self._progress)

@@ -1,12 +1,16 @@
 """A form that is opened again while its last edit waits to sync starts from that edit."""
 
+from pathlib import Path
 from typing import Any
 
 from lms_desktop.client.courses import announcements, drafts
 from lms_desktop.client.courses.course import get_assignment, get_course
+from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section, list_sections
+from tests.documents import office_files
 from tests.support.polling import eventually
 from tests.views.actor import Actor
 from tests.views.course_page import edit_item, open_tab, trigger_menu_item
@@ -61,3 +65,18 @@ def test_forms_show_the_edit_that_waits_and_can_change_it_back(cluster: None, om
         "Old"
     ]
     assert omar.run(get_course(session, course)).content.title == "Science"
+
+
+def test_an_original_is_staff_only_while_it_waits_to_sync(cluster: None, omar: Actor, tmp_path: Path) -> None:
+    session = omar.window.session
+    for name in ("B", "C"):
+        omar.run(omar.school.kill(omar.school.node(name)))
+    omar.wait_until(lambda: "Waiting for network" in omar.window.shell.status.text())
+    (tmp_path / "deck.pptx").write_bytes(office_files.pptx())
+    files = omar.run(drafts.validate_files([tmp_path / "deck.pptx"]))
+    omar.run(drafts.publish(session, course=omar.page.course_id, content=Material("Deck"), files=files))
+    plan = omar.run(load_plan(session, omar.page.course_id))
+    assert [(item.title, plan.is_staff_only(item)) for item in plan.items] == [
+        ("Deck", False),
+        ("Deck (original)", True),
+    ]
