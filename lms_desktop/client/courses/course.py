@@ -23,6 +23,7 @@ from lms_desktop.client.courses.drafts import (
     without_hidden_content,
 )
 from lms_desktop.client.courses.kept_points import explain_lost_points
+from lms_desktop.client.courses.listed_work import load_listed_assignments
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.courses.solutions import get_last_deadlines, withhold
 from lms_desktop.client.courses.versions import get_stored_files, list_revisions, send_edit
@@ -42,7 +43,6 @@ from lms_desktop.school.courses.assignments import (
     AssignmentEdit,
     AssignmentRow,
     GradingType,
-    list_assignments,
 )
 from lms_desktop.school.courses.courses import (
     Course,
@@ -158,7 +158,7 @@ async def load_course_details(session: Session, *, course: int) -> CourseDetails
         )
         statuses = {status.assignment: status for status in status_rows}
     materials = await session.query(list_materials, course, user_id)
-    assignments = await session.query(list_assignments, course)
+    assignments = await load_listed_assignments(session, course)
     announcements = await _load_announcements(session, row)
     members = await _load_members(session, course, people, progress) if can_view_progress else ()
     return CourseDetails(

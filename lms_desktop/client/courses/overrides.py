@@ -51,6 +51,21 @@ class Overrides:
     history: tuple[DecryptedOverride, ...]
     effective: dict[tuple[int, int], DecryptedOverride]
 
+    def visible_history(self, session: Session) -> tuple[DecryptedOverride, ...]:
+        """Return `history` to be shown. A student gets no reason that staff have replaced or withdrawn."""
+        if session.person.role is not Role.STUDENT:
+            return self.history
+        return tuple(map(self._without_replaced_reasons, self.history))
+
+    def _without_replaced_reasons(self, override: DecryptedOverride) -> DecryptedOverride:
+        content = override.content
+        current = self.effective.get(override.target)
+        if current is None or content.extension_reason != current.content.extension_reason:
+            content = replace(content, extension_reason="")
+        if current is None or content.exemption_reason != current.content.exemption_reason:
+            content = replace(content, exemption_reason="")
+        return DecryptedOverride(override.row, content)
+
     @property
     def accommodations(self) -> Accommodations:
         """The effective extensions and exemptions, in the form that queries accept.

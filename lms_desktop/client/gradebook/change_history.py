@@ -6,6 +6,7 @@ So no action can forget to report itself, and nodes do not learn whom an action 
 
 import asyncio
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import pairwise
 from operator import attrgetter
 from typing import Final, NamedTuple
@@ -98,19 +99,24 @@ async def load_change_history(session: Session, *, course: int, student: int) ->
     book = await changes.load_baseline(session, course, student)
     if [line.student for line in book.lines] != [student]:
         return []
+    if student == session.person.number:
+        book = _hide_work_for_others(book)
     events, since = await _scheme_events(session, course)
     offers = await load_records(session, OfferClosed, course=course, student=student, skip_locked=True)
     transferred = {grade for offer in offers for grade in offer.content.grades}
-    events += await _column_events(session, course) + await _manual_grade_events(
+    events += await _column_events(session, course, book) + await _manual_grade_events(
         session, course, student, transferred
     )
     events += [
         _Event(issued.since, _("Issued term grade"), [changes.remove_issued_total(issued.term)])
         for issued in book.lines[0].issued_totals
     ]
-    overrides = await load_overrides(session)
+    overrides = (await load_overrides(session)).visible_history(session)
     archivals = await session.query(list_archivals, course)
-    for row in (item.assignment for item in book.items if item.assignment):
+    for item in book.items:
+        row = item.assignment
+        if row is None:
+            continue
         number = row.assignment
         work, times = await _load_work(session, row, student)
         states = [
@@ -124,19 +130,27 @@ async def load_change_history(session: Session, *, course: int, student: int) ->
             *_revision_events(row, revisions),
             *work,
             *await _grade_events(session, number, student, times, transferred),
-            *_override_events(
-                [past for past in overrides.history if past.target == (number, student)], revisions
-            ),
+            *_override_events([past for past in overrides if past.target == (number, student)], revisions),
             *(
                 _Event(time, _("Archived") if new else _("Unarchived"), [changes.set_archived(number, old)])
                 for (_time, old), (time, new) in pairwise(states)
             ),
         ]
-        events += [event._replace(title=row.content.title) for event in own]
+        events += [event._replace(title=item.title) for event in own]
     now = await session.now_ms()
     return await asyncio.to_thread(
         _replay, book, [event for event in events if since < event.timestamp <= now]
     )
+
+
+def _hide_work_for_others(book: Gradebook) -> Gradebook:
+    """Take away its titles. Work that was hers for a while may still have changed her total."""
+    cells = book.lines[0].cells
+    columns = tuple(
+        item if cell.status.is_listed else replace(item, title=_("Other work"))
+        for item, cell in zip(book.columns, cells, strict=True)
+    )
+    return replace(book, columns=columns)
 
 
 def _replay(book: Gradebook, events: Sequence[_Event]) -> list[PastChange]:
@@ -183,8 +197,9 @@ def _settings(scheme: GradingScheme, name: str) -> dict[int, object]:
     return {rule.item: field(rule) for rule in scheme.rules if field(rule) != field(GradeItemRule(rule.item))}
 
 
-async def _column_events(session: Session, course: int) -> list[_Event]:
+async def _column_events(session: Session, course: int, book: Gradebook) -> list[_Event]:
     events = []
+    titles = {item.id: item.title for item in book.columns}
     previous: dict[int, ManualColumn] = {}
     for record in await load_records(session, ManualColumn, course=course, history=True):
         slot = record.row.slot
@@ -192,7 +207,7 @@ async def _column_events(session: Session, course: int) -> list[_Event]:
         if old := previous.get(slot):
             reason = _("Column deleted") if new.deleted else _maximum_reason(old, new) or _("Unarchived")
             undo = changes.set_maximum(slot, old.points, old.scale), changes.set_archived(slot, old.deleted)
-            events.append(_Event(record.row.timestamp, reason, undo, new.title))
+            events.append(_Event(record.row.timestamp, reason, undo, titles.get(slot, "")))
         previous[slot] = new
     return events
 

@@ -50,6 +50,7 @@ class ExplainedItem(NamedTuple):
     category: str
     score: str
     note: str
+    cell: GradebookCell
 
 
 def format_percent(percent: int | None) -> str:
@@ -112,10 +113,12 @@ def category_name(category: GradeCategory) -> str:
 
 
 def explain_items(book: Gradebook, line: GradebookLine) -> list[ExplainedItem]:
-    """Say how each released grade of a fully loaded line counts."""
+    """Say how each released grade of a fully loaded line counts. Work that is for others is left out."""
     assert line.total is not None
     explained = []
     for item, cell, part in zip(book.items, line.cells, line.total.contributions, strict=False):
+        if not cell.status.is_listed:
+            continue
         category = (
             "" if item.rule.category is None else category_name(book.scheme.categories[item.rule.category])
         )
@@ -123,7 +126,7 @@ def explain_items(book: Gradebook, line: GradebookLine) -> list[ExplainedItem]:
         note = _note(item, cell, part)
         if book.terms and item.rule.category is not None and not item.find_term(book.terms):
             note = " · ".join(filter(None, (note, _("Not in any term"))))
-        explained.append(ExplainedItem(item, category, _ratio(earned, item.points), note))
+        explained.append(ExplainedItem(item, category, _ratio(earned, item.points), note, cell))
     return explained
 
 

@@ -61,8 +61,15 @@ async def load_grade_history(session: Session, *, assignment: int, student: int)
 def decrypt_own_history(
     session: Session, rows: Sequence[GradeRow], scale: PointScale
 ) -> tuple[HistoryEntry, ...]:
-    """Decrypt the revisions of the signed-in student's grade, at the assignment's current `scale`."""
-    return tuple(HistoryEntry(row, decrypt_own_grade(session, row).at_scale(scale)) for row in rows)
+    """Decrypt the revisions of the signed-in student's grade, at the assignment's current `scale`.
+
+    `rows` are newest first. Of all but the first she gets only the points.
+    """
+    entries: list[HistoryEntry] = []
+    for row in rows:
+        grade = decrypt_own_grade(session, row).at_scale(scale)
+        entries.append(HistoryEntry(row, grade.points_only() if entries else grade))
+    return tuple(entries)
 
 
 @dataclass(frozen=True, slots=True)

@@ -365,7 +365,24 @@ def _student_items(overview: StudentOverview) -> list[InboxItem]:
         )
         for row in overview.pending_rewraps
     ]
-    return items
+    return [*items, *_unreadable_selection_items(overview)]
+
+
+def _unreadable_selection_items(overview: StudentOverview) -> list[InboxItem]:
+    """Return an item per course with hidden work, of which her new keys cannot tell whether it is for her."""
+    kind = InboxKind.PENDING_REWRAP
+    title = _("Some work is for selected students. Ask your instructor whether you are one of them")
+    courses = {
+        row.course: row.course_title
+        for row in overview.statuses
+        if row.is_selection_unreadable and not (row.is_listed or row.is_inactive)
+    }
+    return [
+        InboxItem(
+            kind, (kind, course_id, "selection"), title, course_title, course=course_id, number=course_id
+        )
+        for course_id, course_title in courses.items()
+    ]
 
 
 async def _assignment_items(session: Session, overview: StudentOverview) -> list[InboxItem]:

@@ -5,10 +5,11 @@ administrator gets the account and its audit log, and the names of the instructo
 records keeper also gets every report card.
 """
 
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Container
 from pathlib import Path
 
 from lms_desktop.client.courses.course import get_course, list_courses
+from lms_desktop.client.courses.listed_work import load_listed_assignments
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.personal_data import sections
 from lms_desktop.client.personal_data.archive import ArchiveChapter, PersonalArchive, write_archive
@@ -25,7 +26,6 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school.audit.audit import MAX_AUDIT_ROWS, AuditFilter, list_audit_entries, list_last_erasures
 from lms_desktop.school.audit.personal_data import list_personal_courses, list_personal_facts
-from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.courses.courses import CourseRow, list_members
 from lms_desktop.school.gradebook.gradebook import list_gradebook_students
 from lms_desktop.school.limits import MAX_NUMBER
@@ -91,7 +91,7 @@ async def export_student_data(
             await _export_transcript(session, archive, student)
         if is_own or session.person.role is Role.ADMINISTRATOR:
             chapter = archive.add_chapter(_("Account"))
-            await _export_facts(session, chapter, student, 0)
+            await _export_facts(session, chapter, student, 0, ())
             await _export_audit_log(session, chapter, student)
     return archive.omissions
 
@@ -134,7 +134,7 @@ async def _export_course(
     if student != session.person.number:
         await _require_course_key(session, course)
     chapter = archive.add_chapter(course.content.title)
-    assignments = {row.assignment: row for row in await session.query(list_assignments, course.course)}
+    assignments = {row.assignment: row for row in await load_listed_assignments(session, course.course)}
     export = StudentCourseExport(session, archive, chapter, student, course.course, assignments, autosaves)
     steps = [
         (_("Grades"), sections.export_totals),
@@ -151,7 +151,7 @@ async def _export_course(
     for name, step in steps:
         with export.reading(name):
             await step(export)
-    await _export_facts(session, chapter, student, course.course)
+    await _export_facts(session, chapter, student, course.course, assignments)
 
 
 async def _export_transcript(session: Session, archive: PersonalArchive, student: int) -> None:
@@ -181,10 +181,16 @@ async def _require_course_key(session: Session, course: CourseRow) -> None:
     await session.decryptor.course_key(course.course, course.generation)
 
 
-async def _export_facts(session: Session, chapter: ArchiveChapter, student: int, course: int) -> None:
+async def _export_facts(
+    session: Session, chapter: ArchiveChapter, student: int, course: int, assignments: Container[int]
+) -> None:
+    """Add the unencrypted facts. A student gets no title of what is withdrawn or not in `assignments`."""
+    is_own = student == session.person.number
     entry = chapter.add_entry(_("Activity"))
     for fact in await session.query(list_personal_facts, student, course):
-        entry.add(_(fact.label), fact.subject, format_archive_time(fact.timestamp, session.zone))
+        is_hidden = fact.is_withdrawn or (fact.assignment != 0 and fact.assignment not in assignments)
+        subject = "" if is_own and is_hidden else fact.subject
+        entry.add(_(fact.label), subject, format_archive_time(fact.timestamp, session.zone))
 
 
 async def _export_audit_log(session: Session, chapter: ArchiveChapter, student: int) -> None:

@@ -88,6 +88,8 @@ async def _submission(
 async def _grade(export: StudentCourseExport, item: PersonalItem[GradeContent], entry: ArchiveEntry) -> None:
     assignment = (await get_assignment(export.session, item.row.assignment)).content
     grade = item.content.at_scale(assignment.scale)
+    if export.is_own and item is not export.current(GradeContent, item.row.assignment)[-1]:
+        grade = grade.points_only()
     entry.add(_("Grade"), format_grade(grade.points, assignment.grading))
     entry.add(_("Points possible"), format_points(assignment.points))
     entry.add(_("Feedback"), grade.feedback)

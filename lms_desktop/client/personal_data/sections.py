@@ -43,8 +43,8 @@ async def export_totals(export: StudentCourseExport) -> None:
         if line.unreadable:
             raise CannotDecryptError(_("Some grades cannot be opened. Ask an instructor to restore access."))
         entry = export.chapter.add_entry(_("Grades"))
-        for row, cell in zip(explain_items(book, line), line.cells, strict=False):
-            late = _("Late") if cell.status.delivery is WorkState.LATE else ""
+        for row in explain_items(book, line):
+            late = _("Late") if row.cell.status.delivery is WorkState.LATE else ""
             entry.add(row.item.title, row.score, late, row.note)
         for term, total in zip(book.terms, line.terms, strict=True):
             entry.add(f"{term.name} {term.year}", format_result(book.scheme, total))
@@ -53,7 +53,7 @@ async def export_totals(export: StudentCourseExport) -> None:
 
 async def export_overrides(export: StudentCourseExport) -> None:
     """Add extensions, exemptions and requests to resubmit. Students get none that concern drafts."""
-    for override in (await load_overrides(export.session)).history:
+    for override in (await load_overrides(export.session)).visible_history(export.session):
         row = override.row
         content = override.content
         if (row.course, content.student) != (export.course, export.student):

@@ -126,7 +126,8 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
     """Load an assignment with the signed-in student's due date, submissions and grade.
 
     Raises:
-        InvalidInputError: The assignment does not exist, or the student is not enrolled in its course.
+        InvalidInputError: The assignment does not exist or is only for others, or the student is not
+            enrolled in its course.
     """
     student = session.person.number
     row, override_set, now = await asyncio.gather(
@@ -151,6 +152,8 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
         _pending_submissions(session, assignment, committed_ids),
         load_released_grade(session, status, versions),
     )
+    if not (status.is_listed or versions or pending):
+        raise _not_assigned_error(status)
     if grade is not None:
         status = OpenedStatusRow(
             **asdict(status), released_result=grade.result, draft_result=GradeResult.NONE
@@ -170,6 +173,16 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
             (each for each in notices if each.is_for_submission and each.row.assignment == assignment), None
         ),
         override_set.accommodations,
+    )
+
+
+def _not_assigned_error(status: SubmissionStatusRow) -> InvalidInputError:
+    if status.is_selection_unreadable:
+        return InvalidInputError(
+            _("This is for selected students. Ask your instructor whether you are one of them.")
+        )
+    return InvalidInputError(
+        _("This is not assigned to you. It is not due and does not count towards your grade.")
     )
 
 

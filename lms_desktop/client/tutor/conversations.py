@@ -9,6 +9,7 @@ from msgspec import structs
 
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.course import get_course
+from lms_desktop.client.courses.listed_work import load_listed_assignments
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, NodeRequestError
 from lms_desktop.client.files import printouts
@@ -28,7 +29,6 @@ from lms_desktop.i18n import _
 from lms_desktop.locales import printout_language
 from lms_desktop.protocol.local import GetCommand, GetEnvelope
 from lms_desktop.school import deadlines
-from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.queries import QueryFunction
 from lms_desktop.school.schema import ERASED_CIPHERTEXT
 from lms_desktop.school.tutor import tutor as school_tutor
@@ -189,7 +189,7 @@ def to_transcript_quotes(sources: Sequence[Source]) -> tuple[tuple[str, str], ..
 
 async def load_assignment_titles(session: Session, course: int) -> dict[int, str]:
     """Return a course's assignment titles, keyed by assignment ID."""
-    rows = await session.query(list_assignments, course)
+    rows = await load_listed_assignments(session, course)
     return {row.assignment: row.content.title for row in rows}
 
 

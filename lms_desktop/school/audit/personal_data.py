@@ -117,6 +117,7 @@ class FactSource(NamedTuple):
     subject: str = "r.title"
     time: str = "t.timestamp"
     person: str = "t.student"
+    is_withdrawn: str = "FALSE"
 
 
 _TITLE: Final = "JOIN school_revisions r ON r.revision = a.revision"
@@ -168,11 +169,19 @@ FACT_SOURCES: Final = (
             N_("Opened"),
             f"JOIN school_{item_type}s a ON a.{item_type} = t.item {_TITLE}",
             person="t.person",
+            is_withdrawn=f"a.{column}",
         )
-        for item_type in ("material", "assignment", "announcement")
+        for item_type, column in (
+            ("material", "archived"),
+            ("assignment", "archived"),
+            ("announcement", "withdrawn"),
+        )
     ),
     FactSource(
-        "school_class_answers_seen", N_("Opened"), "JOIN school_class_answers r USING (answer)", "r.course"
+        "school_class_answers_seen",
+        N_("Opened"),
+        "JOIN school_class_answers r USING (answer)",
+        "r.course",
     ),
     FactSource("school_sittings", N_("Called to an exam"), _ASSIGNMENT, time="NULL"),
     FactSource("school_attempt_grants", N_("Given another attempt"), _ASSIGNMENT, time="NULL"),
@@ -190,11 +199,16 @@ FACT_SOURCES: Final = (
 
 
 class PersonalFactRow(Row):
-    """One unencrypted fact about a student, with its subject and time. ``label`` is not translated yet."""
+    """One unencrypted fact about a student, with its subject and time. ``label`` is not translated yet.
+
+    ``assignment`` is the ID of the subject if that is an assignment, and otherwise 0.
+    """
 
     label: str
     subject: str
     timestamp: int | None
+    assignment: int
+    is_withdrawn: bool
 
 
 @query
@@ -202,8 +216,10 @@ def list_personal_facts(db: Database, student: int, course: int) -> list[Persona
     """Return what `FACT_SOURCES` say about a student in a course or, for course 0, in the school."""
     facts = []
     for source in FACT_SOURCES:
+        assignment = "a.assignment" if "school_assignments a" in source.joins else "0"
         sql = f"""
-            SELECT ? AS label, {source.subject} AS subject, {source.time} AS timestamp
+            SELECT ? AS label, {source.subject} AS subject, {source.time} AS timestamp,
+                {assignment} AS assignment, {source.is_withdrawn} AS is_withdrawn
             FROM {source.table} t {source.joins}
             WHERE {source.person} = ? AND {source.course} = ? ORDER BY 3, 2"""
         facts += fetch_rows(PersonalFactRow, db.execute(sql, (source.label, student, course)))

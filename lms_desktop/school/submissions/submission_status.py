@@ -183,10 +183,11 @@ class SubmissionStatusRow(Row):
     def is_listed(self) -> bool:
         """Whether the student's lists show the assignment.
 
-        Work that is assigned only to others is hidden, unless this student has a submission or a released
-        grade for it.
+        Work for selected students is hidden unless this student is known to be one of them, or has a
+        submission or a released grade for it.
         """
-        return self.is_assigned or self.submission is not None or self.released is not None
+        is_selected = self.is_assigned and not self.is_selection_unreadable
+        return is_selected or self.submission is not None or self.released is not None
 
     @property
     def enforced_due(self) -> int:

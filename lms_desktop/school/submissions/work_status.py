@@ -216,6 +216,12 @@ class WorkStatus:
         return facts.has_rubric_scores and has_no_total and self.is_gradable and not facts.needs_grading
 
     @property
+    def is_listed(self) -> bool:
+        """Whether the student may see the work. See `SubmissionStatusRow.is_listed`."""
+        facts = self.facts
+        return facts.is_assigned or facts.is_submitted or facts.released is not GradeResult.NONE
+
+    @property
     def counts_in_plan(self) -> bool:
         """Whether the work is one of the items in "3 of 5 done". Optional work counts once it is done."""
         return self.is_done or self.is_required

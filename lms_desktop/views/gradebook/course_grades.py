@@ -144,9 +144,9 @@ class CourseGradesPage(Page):
         book = self._book = narrow_to_term(self._year, self._period.currentData())
         line = book.lines[0]
         rows = explain_items(book, line)
-        for number, (row, cell) in enumerate(zip(rows, line.cells, strict=False)):
-            if cell.is_draft:
-                draft = _("Draft: {grade}").format(grade=mark_text(cell.latest) or "–")
+        for number, row in enumerate(rows):
+            if row.cell.is_draft:
+                draft = _("Draft: {grade}").format(grade=mark_text(row.cell.latest) or "–")
                 rows[number] = row._replace(note=" · ".join(filter(None, (draft, row.note))))
         self.table.set_rows(rows)
         steps = [

@@ -142,7 +142,7 @@ def _term_details(book: Gradebook, summary: str) -> Element:
 
 def _item_rows(book: Gradebook) -> Element | None:
     entries = []
-    for item, category, score, note in explain_items(book, book.lines[0]):
+    for item, category, score, note, _cell in explain_items(book, book.lines[0]):
         href = link("grade", item.assignment.assignment) if item.assignment else ""
         entries.append(row(item.title, joined(category, note), href, "assignment", h("strong", score)))
     return rows("", entries)

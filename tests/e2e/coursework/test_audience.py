@@ -18,6 +18,7 @@ from lms_desktop.client.courses.removed_items import load_removed_items
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.student.own_grades import load_own_grades
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.overview.inbox import load_inbox
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
@@ -94,7 +95,7 @@ async def test_scheduled_work_reaches_only_its_students_and_the_ledger_does_not_
 
 
 @async_test
-async def test_work_is_not_hidden_while_a_reset_student_cannot_read_the_selection(
+async def test_a_reset_student_is_told_to_ask_while_she_cannot_read_the_selection(
     classroom: Classroom,
 ) -> None:
     work, school = await schedule_for_first_student(classroom), classroom.school
@@ -102,13 +103,13 @@ async def test_work_is_not_hidden_while_a_reset_student_cannot_read_the_selectio
     mia = await school.first_sign_in(
         school.nodes[0], await people.reinvite(classroom.instructor, person=person)
     )
-    assert await lists_with(mia, classroom, work) == {"plan", "grades"}
-    assert (
-        "Ask your instructor"
-        in (await load_assignment_details(mia, assignment=work)).deadline.late_policy_text()
-    )
+    assert await lists_with(mia, classroom, work) == set()  # It could just as well be a classmate's.
+    assert "Ask your instructor whether you are one" in repr(await load_inbox(mia))
+    with pytest.raises(InvalidInputError, match="Ask your instructor"):
+        await load_assignment_details(mia, assignment=work)
     await Rewrapper(classroom.instructor).run()
-    assert "due" in await lists_with(mia, classroom, work)
+    assert await lists_with(mia, classroom, work) == {"due", "plan", "grades"}
+    assert "Ask your instructor" not in repr(await load_inbox(mia))
 
 
 @async_test

@@ -271,6 +271,11 @@ class Scenario:
         to_do = {row.assignment for row in overview.due}
         done = {entry.row.assignment for entry in await load_calendar(self.mia) if entry.is_done}
         for work, case in self.cases.items():
+            if case.student == "Not assigned":
+                with pytest.raises(ClientError, match="not assigned to you"):
+                    await load_assignment_details(self.mia, assignment=work)
+                yield "to do or calendar", case, work in to_do | done, False
+                continue
             badge, _tone = assignment_badge(await load_assignment_details(self.mia, assignment=work))
             is_finished = case.student in ("Submitted", "Posted", "Late", "Graded", "Feedback")
             is_owed = case.student in ("Missing", "Not submitted", "Not posted", "Not open yet", "Closed")
@@ -366,12 +371,15 @@ class Scenario:
             case.student == "Missing" for case in self.cases.values()
         )
         assert {work for work, case in self.cases.items() if case.cell} <= {item.id for item in book.items}
-        for row, cell in zip(explain_items(book, line), line.cells, strict=False):
-            work = row.item.id
+        explained = {row.item.id: row for row in explain_items(book, line)}
+        for item, cell in zip(book.items, line.cells, strict=False):
+            if case := self.cases.get(item.id):
+                yield "gradebook", case, cell_appearance(item, cell)[0], case.cell
+                yield "needs attention", case, item.id in owed, case.grader == "Missing"
+                yield "in the grade report", case, item.id in explained, case.student != "Not assigned"
+        for work, row in explained.items():
             if case := self.cases.get(work):
                 archived = re.search(rf"{row.item.title}\s*{row.score}([^C]*)", archive)
-                yield "gradebook", case, cell_appearance(row.item, cell)[0], case.cell
-                yield "needs attention", case, work in owed, case.grader == "Missing"
                 yield "grade report", case, "Missing" in row.note, case.student == "Missing"
                 yield "archive", case, archived and "Missing" in archived[1], case.student == "Missing"
                 yield "total", case, row.score.startswith("0 /"), "Z" in case.flags or case.cell == "0"

@@ -173,10 +173,10 @@ async def _regrade(instructor: Session, student: Session, assignment: int) -> No
     points, feedback = REGRADED
     await regrade(instructor, assignment=assignment, row=row, points=points, feedback=feedback)
     await _check_grade_visible(student, assignment, points, feedback)
-    for session in (instructor, student):
+    for session, earlier in ((instructor, GRADES[YUSUF]), (student, (GRADES[YUSUF][0], ""))):
         entries = await load_grade_history(session, assignment=assignment, student=student.person.number)
         values = [(entry.value.points, entry.value.feedback) for entry in entries]
-        expect(values == [REGRADED, GRADES[YUSUF]], "The history does not keep both values.")
+        expect(values == [REGRADED, earlier], "The history does not keep both values.")
     book = await load_gradebook(instructor, course=(await _course(instructor, assignment)))
     totals = {line.username: line.total.earned for line in book.lines if line.total}
     expected = {MIA: GRADES[MIA][0], YUSUF: points, ZOFIA: GRADES[ZOFIA][0]}

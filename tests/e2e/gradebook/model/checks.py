@@ -53,7 +53,9 @@ def _ratio(text: str) -> tuple[int, int] | None:
 
 
 def _view(book: Gradebook, line: GradebookLine) -> View:
-    grades = {row.item.title: _ratio(row.score) for row in explain_items(book, line)}
+    cells = zip(book.items, line.cells, strict=False)
+    for_others = {item.title: None for item, cell in cells if not cell.status.is_listed}
+    grades = for_others | {row.item.title: _ratio(row.score) for row in explain_items(book, line)}
     terms = {term.name: period_results(book, term.id)[line.student].percent for term in book.terms}
     return View(grades, line.percent, _present(terms))
 
