@@ -1,7 +1,7 @@
 """Saved files that contain secrets: the recovery kit, invitations, provisioning files and students' data.
 
 Where a school shares one desktop account, the next person can open whatever the last one saved. The app
-therefore lists these files in the OS user's folder, and offers to delete them at sign-out. It never deletes
+therefore lists staff's files in the OS user's folder, and offers to delete them at sign-out. It never deletes
 one unasked, because the file may be the only copy. For the same reason, the kit, provisioning files and an
 administrator's invitations are in a second list, whose files only administrators are asked to delete.
 
@@ -11,6 +11,7 @@ A file is recognised by its path and its hash, so another file that later takes 
 import logging
 import os
 import threading
+from collections.abc import Collection, Iterable
 from pathlib import Path
 from typing import Annotated, Final
 
@@ -65,23 +66,45 @@ def remember_secret_file(
         folder: The folder under which to list the files together.
         for_administrators: Leave the files out of instructors' reminders.
     """
-    list_path = user_data / (_ADMINISTRATORS_LIST if for_administrators else _STAFF_LIST)
+    add_to_list(user_data / (_ADMINISTRATORS_LIST if for_administrators else _STAFF_LIST), paths, folder)
+
+
+def add_to_list(list_path: Path, paths: Iterable[Path], folder: Path | None) -> None:
+    """Like `remember_secret_file`, for the list in the file `list_path`."""
     try:
         saved = {file.location: file for path in paths for file in _describe(path, folder)}
         with _list_lock:
-            others = [file for file in _read_list(list_path) if file.location not in saved]
+            others = [file for file in read_list(list_path) if file.location not in saved]
             # Single files are forgotten last, so that a large download cannot displace the recovery kit.
             files = tuple(sorted((*others, *saved.values()), key=lambda file: not file.folder)[-MAX_FILES:])
-            user_data.mkdir(parents=True, exist_ok=True)
+            list_path.parent.mkdir(parents=True, exist_ok=True)
             filesystem.write_atomically(list_path, encode(_SecretFileList(files)))
     except OSError as error:
         logger.warning("Could not record a saved file: %s", error)
 
 
+def remove_from_list(list_path: Path, files: Collection[SecretFile]) -> None:
+    """Forget files, and delete the list once it is empty. A failure is only logged. Blocking."""
+    forgotten = set(files)
+    try:
+        with _list_lock:
+            if others := tuple(file for file in read_list(list_path) if file not in forgotten):
+                filesystem.write_atomically(list_path, encode(_SecretFileList(others)))
+            else:
+                filesystem.remove(list_path, missing_ok=True)
+    except OSError as error:
+        logger.warning("Could not update the list of saved files: %s", error)
+
+
 def list_secret_files(user_data: Path, *, is_administrator: bool = True) -> list[SecretFile]:
     """Return the recorded files that can be read now, which excludes those on unplugged drives. Blocking."""
     names = (_ADMINISTRATORS_LIST, _STAFF_LIST) if is_administrator else (_STAFF_LIST,)
-    return [file for name in names for file in _read_list(user_data / name) if _is_present(file)]
+    return [file for name in names for file in list_present(user_data / name)]
+
+
+def list_present(list_path: Path) -> list[SecretFile]:
+    """Like `list_secret_files`, for the list in the file `list_path`."""
+    return [file for file in read_list(list_path) if _is_present(file)]
 
 
 def delete_secret_file(file: SecretFile) -> None:
@@ -120,7 +143,8 @@ def _describe(path: Path, folder: Path | None) -> list[SecretFile]:
     return [SecretFile(os.fsencode(path.absolute()), file_sha256(path), listed_under)]
 
 
-def _read_list(path: Path) -> tuple[SecretFile, ...]:
+def read_list(path: Path) -> tuple[SecretFile, ...]:
+    """Return the files that a list has recorded, or none if it cannot be read. Blocking."""
     try:
         raw = filesystem.read(path)
         return decode(_SecretFileList, raw, limit=len(raw)).files

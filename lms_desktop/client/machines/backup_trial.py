@@ -78,6 +78,15 @@ async def try_backup(
     return last.result
 
 
+def delete_abandoned_trial(user_data: Path) -> None:
+    """Delete the copy of the school that a power cut left of a test. No erasure would reach it. Blocking."""
+    if _folder_lock.acquire(blocking=False):  # A running test deletes its own copy.
+        try:
+            filesystem.remove_folder(user_data / TRIAL_FOLDER, ignore_errors=True)
+        finally:
+            _folder_lock.release()
+
+
 def _run(
     process: subprocess.Popen[bytes], key: str, scratch: Path, on_step: Callable[[str], object]
 ) -> _TrialOutput:

@@ -416,14 +416,14 @@ async def save_copies(
             if item.change is not None or item.open_files is None:
                 path = await _new_path(folder, item, ".txt")
                 await asyncio.to_thread(write_file, path, describe(item).encode())
-                await remember_export(session, path)
+                await remember_export(session, path, holds_grades=False)
             if questions := await read_questions(session, item.changes):
                 path = await _new_path(folder, item, ".xml")
                 await export_questions(path, questions)
-                await remember_export(session, path)
+                await remember_export(session, path, holds_grades=False)
             for files in await _open_all_files(session, item):
                 path = await save_all(files, folder / portable_name(item.what, max_bytes=100))
-                await remember_export(session, path)
+                await remember_export(session, path, holds_grades=False)
         except ClientError as error:
             errors.setdefault(item.what, error)
     if errors:

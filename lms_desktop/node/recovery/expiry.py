@@ -1,8 +1,8 @@
 """Deletes the copies of the school's data that this machine has set aside (ADR 0012).
 
 Archives (`before-*`), quarantined databases and divergence reports are never written again, so a later
-erasure cannot change them. They expire instead, as old backups do. A copy that may hold the last of someone's
-work does not expire, because only an erasure may destroy work.
+erasure cannot change them. They expire instead: after a month, or as soon as someone erases data, since a
+repair cannot go back past that anyway. A copy that may hold the last of someone's work does not expire.
 
 Ages are counted, and never calculated from dates, because one wrong clock would make a new copy look years
 old. A day counts if this machine is in step with the school and the log has an entry from that day. Nothing
@@ -16,7 +16,7 @@ from collections.abc import Callable
 from contextlib import closing, suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -36,6 +36,7 @@ from lms_desktop.node.recovery.installation import STAGING_FOLDER
 from lms_desktop.node.storage import database
 from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
 from lms_desktop.protocol.local import ArchiveDamage
+from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.system import filesystem
@@ -49,14 +50,34 @@ _log = logging.getLogger(__name__)
 
 
 class _Ages(msgspec.Struct):
-    """The days that have been counted for each copy, and the number of the last of them."""
+    """The days that have been counted for each copy, and the number of the last of them.
+
+    `erasure` is the log index of the last erasure that this machine knew of, or None before it first looked.
+    """
 
     day: int = 0
     counts: dict[str, int] = {}
+    erasure: int | None = None
+
+
+class Erasures(NamedTuple):
+    """The log indexes of the last erasure by a person, and of the last before the current epoch, or 0."""
+
+    last: int = 0
+    before_epoch: int = 0
+
+
+def read_erasures(db: sqlite3.Connection) -> Erasures:
+    """Return the positions of a ledger's erasures. Machines' routine purges do not count."""
+    sql = """
+        SELECT coalesce(max(purge), 0),
+            coalesce(max(purge) FILTER (WHERE purge < (SELECT max(position) FROM school_epochs)), 0)
+        FROM school_erased WHERE author IN (SELECT person FROM school_people)"""
+    return Erasures(*db.execute(sql).fetchone())
 
 
 class CopyExpirer:
-    """The background task that calls `expire_copies` once a day, while `is_settled` returns True."""
+    """The background task that calls `expire_copies` once a day and after each purge, while `is_settled`."""
 
     def __init__(self, me: LocalMachine, ledger: Ledger, is_settled: Callable[[], bool]) -> None:
         self._me = me
@@ -72,29 +93,40 @@ class CopyExpirer:
 
     async def _run(self) -> None:
         last_day = None
+        last_index = 0
         while True:
             await asyncio.sleep(seconds_to_next_tick(CHECK_INTERVAL_S))
             day = self._ledger.timestamp // DAY
             try:
-                if day != last_day and self._is_settled():
-                    last_day = day
-                    await asyncio.to_thread(expire_copies, self._me.folder, self._me.cluster, day)
+                if not self._is_settled():
+                    continue
+                is_due = day != last_day or self._has_purged_since(last_index)
+                last_day = day
+                last_index = self._ledger.applied
+                if is_due:
+                    erasures = read_erasures(self._ledger.db)
+                    await asyncio.to_thread(expire_copies, self._me.folder, self._me.cluster, day, erasures)
             except (NodeError, OSError, sqlite3.Error):
                 _log.exception("could not delete expired copies of the data; will retry tomorrow")
 
+    def _has_purged_since(self, index: int) -> bool:
+        sql = "SELECT 1 FROM school_audit WHERE position > ? AND kind = ?"
+        return self._ledger.db.execute(sql, (index, Purge.KIND)).fetchone() is not None
 
-def expire_copies(folder: Path, cluster: ClusterInfo, day: int) -> None:
+
+def expire_copies(folder: Path, cluster: ClusterInfo, day: int, erasures: Erasures) -> None:
     """Count a day, unless it was the last to be counted, and delete the copies that are old enough.
 
     Args:
         folder: The data folder of a machine that is in step with its school.
         day: The number of days from 1970 to the log's last entry.
+        erasures: Every copy counts as old enough if there has been one since the last call.
 
     Raises:
         NodeError, OSError, sqlite3.Error: The data folder cannot be read or written.
     """
     filesystem.remove_folder(folder / _DELETING_FOLDER, ignore_errors=True)  # left by a power cut
-    ages = _count_day(folder, cluster, day)
+    ages = _count_day(folder, cluster, day, erasures)
     due = [path for path, age in ages.items() if age >= KEPT_DAYS]
     # The archives are judged together, because a lost change can depend on one in another archive.
     archives = archive_folders(folder)
@@ -106,7 +138,7 @@ def expire_copies(folder: Path, cluster: ClusterInfo, day: int) -> None:
             _delete(folder, path)
 
 
-def _count_day(folder: Path, cluster: ClusterInfo, day: int) -> dict[Path, int]:
+def _count_day(folder: Path, cluster: ClusterInfo, day: int, erasures: Erasures) -> dict[Path, int]:
     """Return the age of each copy, in the order of their names, which is oldest first.
 
     Another school's archive has no age. This school's erasures do not apply to it, and it may be the last.
@@ -119,8 +151,13 @@ def _count_day(folder: Path, cluster: ClusterInfo, day: int) -> dict[Path, int]:
     keys = {path: _key_of(folder, path) for path in paths}
     step = 0 if day == saved.day else 1
     counts = {key: saved.counts[key] + step if key in saved.counts else 0 for key in keys.values()}
-    if counts != saved.counts:
-        filesystem.write_atomically(folder / AGES_FILE, msgspec.json.encode(_Ages(day, counts)), 0o600)
+    # A machine that was off learns of an erasure only after it has set aside the data that was erased.
+    known_erasure = erasures.before_epoch if saved.erasure is None else saved.erasure
+    if erasures.last > known_erasure:
+        counts = dict.fromkeys(counts, KEPT_DAYS)
+    if counts != saved.counts or erasures.last != saved.erasure:
+        ages = _Ages(day, counts, erasures.last)
+        filesystem.write_atomically(folder / AGES_FILE, msgspec.json.encode(ages), 0o600)
     return {path: counts[key] for path, key in keys.items()}
 
 

@@ -26,7 +26,7 @@ class ScriptView(QWidget):
         self._session = page.session
         self.file = FileView(area, page.tasks)
         self.annotated = AnnotatedView(self.file, page.tasks)
-        actions = FileActions(page, page.context, page.tasks)
+        actions = FileActions(page, page.context, page.tasks, holds_grades=True)
         exports = self.annotated.export_entries(actions)
         self.file.add_tool(
             actions.menu(area, lambda: self.file.export_name, self.file.data, _("File actions"), exports)

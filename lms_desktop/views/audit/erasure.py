@@ -14,7 +14,7 @@ from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.audit.retention import MAX_RETENTION_MONTHS, OverdueLeaverRow
 from lms_desktop.school.people.erasures import erased_username
-from lms_desktop.school.people.people import AccountRow
+from lms_desktop.school.people.people import AccountRow, Role
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.screen.reauthentication import reauthenticate
@@ -25,19 +25,29 @@ from lms_desktop.views.widgets.dialogs import Dialog, check_box, form_field
 from lms_desktop.views.widgets.number_fields import SpinBox
 
 MAX_TESTS_LISTED = 3
-RETAINED_NOTICE = N_(
-    "Not erased: the owner, date and size of each submission, question and grade, and any receipts or "
-    "files saved outside the app."
+PERSONAL_TRACES = (
+    N_("Their courses and activity, and the date and size of each submission, question and grade."),
+    N_("Mentions of them in other people's texts."),
+    N_("Their unsent text on the computers and phones that they used."),
+)
+ATTENDANCE_TRACE = N_("Their attendance marks, which stay encrypted and appear nowhere.")
+COPIES = (
+    N_("Receipts and files saved outside the app."),
+    N_("Existing backups, year archives and disk images. Delete them, or erase again after a restore."),
+    N_("Records set aside by a repair or after damage, while they hold unsent work or cannot be read."),
 )
 OVERRIDES_NOTICE = N_(
     "Reasons for extensions and exemptions are private to course staff, so they are erased when one of "
     "this person's instructors next signs in."
 )
-BACKUPS_NOTICE = N_(
-    "Existing backups still contain this data. Delete them, or erase the data again after a restore. It "
-    "may also remain in databases and evidence that a computer set aside after damage. Computers that are "
-    "off will erase it when they next start."
-)
+
+
+def _describe_remains(*traces: str) -> str:
+    """List what an erasure leaves: the untranslated `traces`, and the copies that are out of its reach."""
+    lines = (f"•  {_(line)}" for line in (*traces, *COPIES))
+    return "\n".join(
+        (_("Not erased:"), *lines, _("Computers that are off will erase it when they next start."))
+    )
 
 
 def _describe_content(content: api.PersonalContent) -> str:
@@ -144,6 +154,7 @@ class ErasePersonDialog(_EraseDialog):
             _("Type the username {username} to confirm. This cannot be undone.").format(
                 username=person.username
             ),
+            width=700,
         )
         self._content = content
         self._person = person
@@ -182,10 +193,10 @@ class ErasePersonDialog(_EraseDialog):
             self.add(self.published, label(kept, "muted", wrap=True))
         if content.names:
             self.add(self.names)
+        traces = (*PERSONAL_TRACES, ATTENDANCE_TRACE) if person.role is Role.STUDENT else PERSONAL_TRACES
         self.add(
-            label(_(RETAINED_NOTICE), wrap=True),
             label(_(OVERRIDES_NOTICE), wrap=True),
-            label(_(BACKUPS_NOTICE), "muted", wrap=True),
+            label(_describe_remains(*traces), "muted", wrap=True),
             self._reason_field,
             self._confirmation_field,
         )
@@ -252,7 +263,7 @@ class EraseEntryDialog(_EraseDialog):
                 wrap=True,
             ),
             self._with_drafts,
-            label(_(BACKUPS_NOTICE), "muted", wrap=True),
+            label(_describe_remains(), "muted", wrap=True),
             self._reason_field,
             self._confirmation_field,
         )
@@ -317,9 +328,8 @@ class EraseLeaversDialog(_EraseDialog):
             self._summary,
             label(_("Their names and usernames are erased too."), wrap=True),
             self._scans,
-            label(_(RETAINED_NOTICE), "muted", wrap=True),
             label(_(OVERRIDES_NOTICE), "muted", wrap=True),
-            label(_(BACKUPS_NOTICE), "muted", wrap=True),
+            label(_describe_remains(*PERSONAL_TRACES, ATTENDANCE_TRACE), "muted", wrap=True),
             None,
         )
         columns = hbox(form, preview, gap=24)

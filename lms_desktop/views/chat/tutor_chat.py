@@ -722,7 +722,7 @@ class TutorChatPage(Page):
         chat = self._chat.as_conversation()
         if chat is not None:
             conversation = self._chat.conversation
-            FileActions(self, self.context, self.tasks).print(
+            FileActions(self, self.context, self.tasks, holds_grades=True).print(
                 _("Tutor - {course_title}").format(course_title=self._course_title),
                 lambda: conversations_api.render_conversation_pdf(self.session, conversation=conversation),
             )

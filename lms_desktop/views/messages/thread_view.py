@@ -315,7 +315,7 @@ class ThreadPage(Page):
             lambda: self._open_work("coursework" if staff else "assignment")
         )
         self.reply = ReplyForm(name, context, self.tasks, self.refresh, staff=staff)
-        files = FileActions(self, context, self.tasks)
+        files = FileActions(self, context, self.tasks, holds_grades=True)
         self.save = files.menu(
             name, self._current_file_name, self._render_pdf, _("Save or print this thread")
         )

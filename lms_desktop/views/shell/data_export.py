@@ -41,9 +41,13 @@ class DataExportDialog(Dialog):
                 "grades and quiz questions. Read it before you hand it over: a comment may name someone else."
             )
             self.add(label(text, wrap=True), form_field(_("&Student"), self.student))
-        self.add(
-            label(_("The file is not encrypted. Do not leave it on a shared computer."), "muted", wrap=True)
-        )
+        warning = _("The file is not encrypted. Do not leave it on a shared computer.")
+        if is_own and not context.session.has_school_account:
+            warning = _(
+                "The file is not encrypted. Signing out deletes it, unless you choose to keep it or save it "
+                "to a USB stick."
+            )
+        self.add(label(warning, "muted", wrap=True))
         self._bar = named(QProgressBar(), "data_export.progress", _("Download progress"))
         self._bar.setRange(0, 0)
         self._bar.setTextVisible(False)

@@ -16,6 +16,7 @@ from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.open_files import probably_open
 from lms_desktop.client.files.secret_files import SecretFile, delete_secret_file, list_secret_files
+from lms_desktop.client.files.student_downloads import keep_downloads, list_downloads
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import unsubmitted, working_copies
@@ -36,7 +37,7 @@ from lms_desktop.views.widgets.common import (
     restyle,
     vbox,
 )
-from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, choose_folder, confirm
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, check_box, choose_folder, confirm
 from lms_desktop.views.widgets.direction import BidiDelegate
 
 NODE_TIMEOUT_S = 5.0
@@ -50,7 +51,7 @@ class Reminders:
         assignments: The titles of assignments with unsubmitted work, by ID.
         open_files: The names of files that are still open in another program.
         edited_files: The names of files that were edited on this computer only.
-        secret_files: Saved files that the next person must not find. Students are never told of them.
+        secret_files: Saved files that the next person must not find. A student gets only her own downloads.
     """
 
     assignments: dict[int, str]
@@ -87,8 +88,9 @@ async def load_reminders(session: Session, workspaces: Sequence[Workspace]) -> R
     still_open = await asyncio.to_thread(lambda: probably_open(working_copies.modification_times(session)))
     edited = await asyncio.to_thread(working_copies.list_edited_files, session)
     folders = {workspace.folder.path for workspace in workspaces}
-    secret_files = []
-    if session.person.role is not Role.STUDENT:
+    if session.person.role is Role.STUDENT:
+        secret_files = await asyncio.to_thread(list_downloads, session)
+    else:
         is_administrator = session.person.role is Role.ADMINISTRATOR
         secret_files = await asyncio.to_thread(
             list_secret_files, session.user_data, is_administrator=is_administrator
@@ -123,7 +125,16 @@ class ReminderDialog(Dialog):
         relabel(self.cancel_button, _("Go &back"))
         if pending.has_work:
             self._add_work(context, pending)
-        if pending.secret_files:
+        self._session = context.session
+        self._kept: frozenset[SecretFile] = frozenset()
+        is_student = context.session.person.role is Role.STUDENT
+        if pending.secret_files and is_student:
+            text = _(
+                "These files have your grades or personal data. They will be deleted when you leave, so that "
+                "the next person at this computer cannot open them. You can download them again."
+            )
+            self.add(Banner(text, "warning"))
+        elif pending.secret_files:
             text = _(
                 "These files may contain keys, sign-in codes or students' data, and the next person at this "
                 "computer can open them. Delete each one once it has been printed or used. This cannot be "
@@ -134,8 +145,29 @@ class ReminderDialog(Dialog):
         for file in pending.secret_files:
             by_path[file.listed_path].append(file)
         for number, (path, files) in enumerate(by_path.items()):
-            self._add_secret_files(number, path, files)
+            control = (
+                self._build_keep_box(number, path, files)
+                if is_student
+                else self._build_delete_button(number, path, files)
+            )
+            name = ElidedLabel(path.name, "strong")
+            folder = ElidedLabel(str(path.parent), "small")
+            self.add(hbox(vbox(name, folder, gap=0), control, stretch=0))
         self.cancel_button.setFocus()
+
+    async def keep_chosen_downloads(self) -> None:
+        """Spare the downloads that the student has ticked. Call it as soon as she has chosen to leave."""
+        if self._kept:
+            await asyncio.to_thread(keep_downloads, self._session, self._kept)
+
+    def _build_keep_box(self, number: int, path: Path, files: Sequence[SecretFile]) -> QWidget:
+        def update(is_kept: bool) -> None:
+            self._kept = self._kept.union(files) if is_kept else self._kept.difference(files)
+
+        box = check_box(f"reminder.keep.{number}", _("Keep"))
+        box.setAccessibleName(_("Keep {name}").format(name=path.name))
+        box.toggled.connect(update)
+        return box
 
     def offer_submission(self, title: str, on_chosen: Callable[[], object]) -> None:
         """Make submitting the assignment with this title the dialog's primary action."""
@@ -148,7 +180,7 @@ class ReminderDialog(Dialog):
             label(_("Is “{title}” finished? You can submit it now.").format(title=title), "strong", wrap=True)
         )
 
-    def _add_secret_files(self, number: int, path: Path, files: Sequence[SecretFile]) -> None:
+    def _build_delete_button(self, number: int, path: Path, files: Sequence[SecretFile]) -> QWidget:
         async def delete() -> None:
             for file in files:
                 await asyncio.to_thread(delete_secret_file, file)
@@ -162,9 +194,7 @@ class ReminderDialog(Dialog):
             accessible_name=_("Delete {name}").format(name=path.name),
             on_click=lambda: self.tasks.start(delete(), on_error=self.show_error),
         )
-        name = ElidedLabel(path.name, "strong")
-        folder = ElidedLabel(str(path.parent), "small")
-        self.add(hbox(vbox(name, folder, gap=0), delete_button, stretch=0))
+        return delete_button
 
     def _add_work(self, context: PageContext, pending: Reminders) -> None:
         for text, names in (
@@ -301,7 +331,7 @@ class EditedFilesDialog(Dialog):
     async def _export(self, folder: Path) -> None:
         files = self._selected()
         copies = await asyncio.to_thread(working_copies.export, self._context.session, files, folder)
-        await remember_export(self._context.session, *copies)
+        await remember_export(self._context.session, *copies, holds_grades=False)
         self.error_banner.set_message(
             _("Saved a copy: {name}").format(name=summarize_names([file.name for file in files])), "success"
         )

@@ -560,6 +560,7 @@ class AppWindow(QWidget):
         from lms_desktop.client.submissions import working_copies
         from lms_desktop.views.shell.interrupted_submissions import resume_submissions
 
+        await self._delete_abandoned_copies(session)
         await self._avoid_secret_folders()
         try:
             await asyncio.to_thread(working_copies.restore, session)
@@ -572,6 +573,24 @@ class AppWindow(QWidget):
         if self.shell is shell:
             shell.show_edited_files()
             await shell.context.workspaces.release_autosaves()
+
+    async def _delete_abandoned_copies(self, session: Session) -> None:
+        """Delete the copies of students' data that a power cut, or someone who never signed out, has left."""
+        from lms_desktop.client.files.student_downloads import delete_abandoned_downloads
+        from lms_desktop.client.machines.backup_trial import delete_abandoned_trial
+
+        await asyncio.to_thread(delete_abandoned_downloads, session)
+        await asyncio.to_thread(delete_abandoned_trial, self.user_data)
+
+    async def _delete_downloads(self, session: Session | None) -> None:
+        """Delete a student's downloads of her grades and data, except those that she chose to keep."""
+        from lms_desktop.client.files.student_downloads import delete_downloads
+
+        if session is not None and await asyncio.to_thread(delete_downloads, session):
+            self.messages.warning(
+                _("A download of your grades or data could not be deleted."),
+                hint=_("Close it in other programs, and delete it yourself."),
+            )
 
     async def _avoid_secret_folders(self) -> None:
         """Keep file dialogs from opening in a folder that holds saved secrets or students' data."""
@@ -808,13 +827,20 @@ class AppWindow(QWidget):
                 self.show_view(shell)
                 self._idle_timer.restart()
                 dialog = ReminderDialog(self, shell.context, pending, action)
+
+                async def keep_downloads_and(proceed: Callable[[], Coroutine[Any, Any, None]]) -> None:
+                    await dialog.keep_chosen_downloads()
+                    await proceed()
+
                 route = pending.route_to_submit(shell.page.assignment_id if shell.page else None)
                 if offers_submission and route is not None:
                     dialog.offer_submission(
                         route.title,
-                        lambda: self.tasks.start(self._submit_and_sign_out(shell, route), key="leave"),
+                        lambda: self.tasks.start(
+                            keep_downloads_and(lambda: self._submit_and_sign_out(shell, route)), key="leave"
+                        ),
                     )
-                dialog.accepted.connect(lambda: self.tasks.start(leave(), key="leave"))
+                dialog.accepted.connect(lambda: self.tasks.start(keep_downloads_and(leave), key="leave"))
                 dialog.rejected.connect(
                     lambda: None if was_suspended(dialog) else shell.context.deferred_dialogs.mark_present()
                 )
@@ -835,6 +861,7 @@ class AppWindow(QWidget):
             await self.shell.suspend()
         session = self.session
         await self._delete_plaintext_files(session)
+        await self._delete_downloads(session)
         # While a locked session is being ended, the next person can already sign in.
         if self.session is session:
             await self.copy_watcher.release()
@@ -881,6 +908,7 @@ class AppWindow(QWidget):
 
     async def _close_after_saves(self) -> None:
         if await self._wait_for_saves():
+            await self._delete_downloads(self.session)
             self.close()
 
     def closeEvent(self, event: QCloseEvent) -> None:

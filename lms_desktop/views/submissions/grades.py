@@ -11,6 +11,7 @@ from PySide6.QtCore import QSignalBlocker
 from PySide6.QtGui import QResizeEvent
 
 from lms_desktop.client.courses.years import load_own_periods
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.own_totals import calculate_own_totals
 from lms_desktop.client.grading.grade_revisions import decrypt_own_history
@@ -206,6 +207,7 @@ class MyWorkPage(Page):
     async def _export(self, path: Path) -> None:
         entries = [entry for entry in self._submissions if self._is_shown(entry.row.course)]
         written = await export_history_csv(self.session, entries=entries, destination=path)
+        await remember_export(self.session, written)
         self.messages.success(_("Exported {name}").format(name=written.name), hint=str(written.parent))
 
     def _show_cards(self, cards: Sequence[OwnCard]) -> None:

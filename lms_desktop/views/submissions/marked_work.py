@@ -38,7 +38,7 @@ class MarkedWorkCard(Card):
             self.file, page.tasks, lambda name: self._show(self._chooser.select(name)), list_below=True
         )
         self.annotated.setFixedHeight(VIEWER_HEIGHT)
-        actions = FileActions(page, page.context, page.tasks)
+        actions = FileActions(page, page.context, page.tasks, holds_grades=True)
         exports = self.annotated.export_entries(actions)
         self.file.add_overflow_menu(
             actions.menu(

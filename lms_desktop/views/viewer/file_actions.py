@@ -68,7 +68,10 @@ class Siblings(NamedTuple):
 
 
 class FileActions:
-    """Saves, opens and prints files. `tasks` belongs to `owner`, which is a screen or a dialog."""
+    """Saves, opens and prints files. `tasks` belongs to `owner`, which is a screen or a dialog.
+
+    With `holds_grades`, the files are a student's feedback or personal data, and sign-out deletes her copies.
+    """
 
     def __init__(
         self,
@@ -76,11 +79,18 @@ class FileActions:
         context: PageContext,
         tasks: TaskScope,
         siblings: Callable[[], Siblings | None] = lambda: None,
+        *,
+        holds_grades: bool = False,
     ) -> None:
+        self._holds_grades = holds_grades
         self._siblings = siblings
         self._owner = owner
         self._context = context
         self._tasks = tasks
+
+    def for_grades(self) -> FileActions:
+        """Return the same actions for files that hold a student's feedback."""
+        return FileActions(self._owner, self._context, self._tasks, self._siblings, holds_grades=True)
 
     def save(self, name: FileLabel, fetch: FetchBytes) -> None:
         """Ask for a destination and save a copy of the file there."""
@@ -94,7 +104,7 @@ class FileActions:
 
     async def _save(self, fetch: FetchBytes, path: Path) -> None:
         written = await asyncio.to_thread(write_file, path, await fetch())
-        await remember_export(self._context.session, written)
+        await remember_export(self._context.session, written, holds_grades=self._holds_grades)
         self._context.messages.success(
             _("Saved a copy: {name}").format(name=written.name), hint=str(written.parent)
         )
@@ -116,7 +126,7 @@ class FileActions:
 
     async def _save_files(self, stored: StoredFiles, folder: Path) -> None:
         written = await save_all(stored, folder)
-        await remember_export(self._context.session, written)
+        await remember_export(self._context.session, written, holds_grades=self._holds_grades)
         self._context.messages.success(
             _("Saved a copy: {name}").format(name=written.name), hint=str(written.parent)
         )
@@ -197,7 +207,7 @@ class FileActions:
             title,
             tasks=self._tasks,
             messages=self._context.messages,
-            on_sent=partial(remember_printout, self._context.session),
+            on_sent=partial(remember_printout, self._context.session, holds_grades=self._holds_grades),
         )
 
     def buttons(self, area: str, name: FileLabel, fetch: FetchBytes) -> tuple[QPushButton, ...]:

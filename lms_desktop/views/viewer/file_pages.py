@@ -44,6 +44,7 @@ class FilesPage(Page):
         ("Ctrl+P", N_("Print")),
         ("Ctrl+O", N_("Open in another program")),
     )
+    holds_grades: ClassVar[bool] = False
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
@@ -52,7 +53,9 @@ class FilesPage(Page):
         """The name that is suggested when all the files are saved."""
         self.note = label("", "muted", wrap=True)
         self.note.hide()
-        self.files = FileActions(self, context, self.tasks, lambda: self.file.siblings())
+        self.files = FileActions(
+            self, context, self.tasks, lambda: self.file.siblings(), holds_grades=self.holds_grades
+        )
         save_button = icon_button("download", "reader.save", _("Save a copy (Ctrl+S)"), self.save)
         external_button = icon_button(
             "open", "reader.outside", _("Open in another program (Ctrl+O)"), self.open_externally
@@ -196,6 +199,8 @@ class AssignmentFilesPage(FilesPage):
 
 class ReturnedFilesPage(FilesPage):
     """Shows the files returned with a grade. `route.item` is an async function that loads them."""
+
+    holds_grades = True
 
     async def open_files(self) -> StoredFiles:
         """Return the annotated files."""

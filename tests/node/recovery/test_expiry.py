@@ -12,8 +12,9 @@ from lms_desktop.node import image_records
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.outbox import outbox_db
 from lms_desktop.node.recovery.archive import create_archive_folder, list_set_aside
-from lms_desktop.node.recovery.expiry import AGES_FILE, KEPT_DAYS, expire_copies
+from lms_desktop.node.recovery.expiry import AGES_FILE, KEPT_DAYS, Erasures, expire_copies, read_erasures
 from lms_desktop.node.recovery.installation import STAGING_FOLDER
+from lms_desktop.node.storage.database import connect_reader
 from lms_desktop.node.storage.log_storage import LEDGER_FILE, LogStorage
 from lms_desktop.node.transport.cluster_file import ClusterInfo, save_cluster_info
 from lms_desktop.protocol.consensus import HardState
@@ -52,7 +53,12 @@ class Machine:
     def run_for(self, days: int) -> None:
         for _ in range(days):
             self.day += 1
-            expire_copies(self.folder, self.cluster, self.day)
+            self.expire()
+
+    def expire(self) -> None:
+        with closing(connect_reader(self.folder / LEDGER_FILE)) as db:
+            erasures = read_erasures(db)
+        expire_copies(self.folder, self.cluster, self.day, erasures)
 
     def skip(self, days: int) -> None:
         """Like `run_for`, but run only the first and the last day."""
@@ -71,20 +77,39 @@ def machine(tmp_path: Path) -> Machine:
     return Machine(tmp_path)
 
 
-def test_erased_content_leaves_the_disk_when_the_copies_expire(machine: Machine) -> None:
+def test_an_erasure_deletes_the_copies_that_were_made_before_it(machine: Machine) -> None:
     machine.publish("Private")
     archive = machine.archive()
     shutil.copy(archive / LEDGER_FILE, machine.folder / f"{LEDGER_FILE}.damaged-20270101-120000")
     evidence = machine.folder / "evidence-20270101-120000"
     evidence.mkdir()
     (evidence / "report.json").write_text("Private")
+    machine.run_for(1)
+    assert len(list_set_aside(machine.folder)) == 3
     machine.school.execute(machine.school.admin, Purge((len(machine.school.entries),), "Asked"))
     machine.store(machine.folder)
-    machine.run_for(KEPT_DAYS)
-    assert len(list_set_aside(machine.folder)) == 3
-    assert machine.has_on_disk(b"Private")
-    machine.run_for(1)
+    machine.expire()
     assert not machine.has_on_disk(b"Private")
+
+    machine.run_for(1)
+    later = machine.archive()
+    machine.run_for(KEPT_DAYS)
+    assert list_set_aside(machine.folder) == [later]
+    machine.run_for(1)
+    assert not list_set_aside(machine.folder)
+
+
+def test_an_erasure_spares_a_copy_until_its_unsent_work_has_arrived(machine: Machine) -> None:
+    machine.publish("Private")
+    machine.school.execute(machine.school.admin, Purge((len(machine.school.entries),), "Asked"))
+    machine.store(machine.folder)
+    machine.publish("Lost")
+    with_work = machine.archive()
+    machine.run_for(1)
+    assert list_set_aside(machine.folder) == [with_work]
+    machine.store(machine.folder)
+    machine.run_for(1)
+    assert not list_set_aside(machine.folder)
 
 
 @pytest.mark.parametrize("epoch", [1, 2], ids=["repaired", "joined again"])
@@ -112,7 +137,7 @@ def test_what_cannot_be_read_never_expires(machine: Machine) -> None:
 def test_restarts_and_jumps_of_the_clock_do_not_shorten_the_period(machine: Machine) -> None:
     archive = machine.archive()
     for day in (1, 1_000, *[20_000] * KEPT_DAYS):
-        expire_copies(machine.folder, machine.cluster, day)
+        expire_copies(machine.folder, machine.cluster, day, Erasures())
     assert archive.exists()
     (machine.folder / AGES_FILE).write_text("damaged")
     machine.run_for(KEPT_DAYS)

@@ -30,7 +30,8 @@ def test_personal_data_is_erased_after_typed_confirmation(ines: Actor) -> None:
     _select_person(ines, "quentin")
     ines.choose_row_action("people.erase")
     dialog = ines.dialog("erase_person")
-    assert "Existing backups still contain this data" in ines.visible_text(dialog)
+    for remainder in ("Existing backups, year archives", "attendance marks", "while they hold unsent work"):
+        assert remainder in ines.visible_text(dialog)
     ines.type("erase_person.reason", "They never came")
     ines.type("erase_person.confirmation", "quentin")
     assert dialog.submit_button.isEnabled(), "they may have autosaves or extension reasons"
