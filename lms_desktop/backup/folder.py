@@ -86,6 +86,11 @@ def index_file_name(header: BackupHeader) -> str:
     return f"backup-{created}-{header.id.hex()[:8]}.list"
 
 
+def extra_marker_path(index_path: Path) -> Path:
+    """Return the path of the empty file that marks a backup as extra (see `writer.write_backup`)."""
+    return index_path.with_suffix(".extra")
+
+
 def part_path(school_dir: Path, hash_of_part: bytes) -> Path:
     """Return the path of a part within a school's subfolder."""
     digits = hash_of_part.hex()

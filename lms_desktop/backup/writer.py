@@ -96,6 +96,7 @@ def write_backup(
     *,
     keep: int | None,
     reuse_unchanged: bool = False,
+    is_extra: bool = False,
 ) -> WrittenBackup:
     """Write a backup to `folder`, then prune old backups and unreferenced parts.
 
@@ -107,12 +108,13 @@ def write_backup(
         reuse_unchanged: If a backup of the same UTC day has the same contents, verify it and return its path
             instead of adding one, which could push out an older one. The returned header still has the time
             of this call.
+        is_extra: The backup does not count towards `keep`, and is kept only while it is the most up to date.
 
     Raises:
         BackupError: The backup failed. Existing backups are unaffected.
     """
     with open_folder(
-        folder, source.header.cluster_id, keep=keep, reuse_unchanged=reuse_unchanged
+        folder, source.header.cluster_id, keep=keep, reuse_unchanged=reuse_unchanged, is_extra=is_extra
     ) as destination:
         return write_to(destination, source, journal, progress)
 

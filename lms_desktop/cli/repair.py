@@ -23,7 +23,7 @@ from lms_desktop.node.recovery.installation import STAGING_FOLDER
 from lms_desktop.node.recovery.repair import RepairService, RepairSite
 from lms_desktop.node.storage.database import connect_reader
 from lms_desktop.node.storage.log_storage import LEDGER_FILE
-from lms_desktop.protocol.repair import History
+from lms_desktop.protocol.repair import Closure, History
 from lms_desktop.school.courses.courses import list_key_generations
 from lms_desktop.school.courses.key_holders import list_course_keys
 from lms_desktop.school.deadlines import load_zone
@@ -52,6 +52,15 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar=_("TIME"),
         type=datetime.fromisoformat,
         help=_("undo everything after this school time, such as 2027-03-01T14:00 (needs the recovery kit)"),
+    )
+    parser.add_argument(
+        "--reopen",
+        metavar=_("NUMBER"),
+        type=int,
+        nargs="+",
+        action="extend",
+        default=[],
+        help=_("reopen the access with these numbers in the summary, because a thief ended it"),
     )
     parser.add_argument("--offline", action="store_true", help=_("do not ask other computers"))
 
@@ -89,13 +98,18 @@ async def repair_school(link: NodeClient, keys: RepairKeys, options: argparse.Na
             raise InvalidInputError(
                 _("Computer not found in this school."), location=", ".join(sorted(unknown))
             )
-        _confirm(summary, names)
-        await repair.finish(
-            link, summary.plan, [each.number for each in summary.plan.others if each.name in names]
-        )
+        reopened = _select_closures(summary, options.reopen)
+        _confirm(summary, names, reopened)
+        lost = [each.number for each in summary.plan.others if each.name in names]
+        sign_in = await repair.approve(summary, lost, reopened)
+        if sign_in is not None:
+            print("\n" + _("Your passphrase: {passphrase}").format(passphrase=sign_in.passphrase))
+            text = _("Write the passphrase down, close this terminal, and sign in as {username}.")
+            print(text.format(username=sign_in.username), flush=True)
+        await repair.finish(link)
     finally:
         await repair.cancel()
-    if not keys.username:
+    if not keys.username and sign_in is None:
         print(_("If no administrator can sign in, first run “lms-desktop admin appoint”."))
     return _("{school} has been repaired.").format(school=summary.plan.school)
 
@@ -118,8 +132,31 @@ def _choose(histories: Sequence[History]) -> History:
     return choices[answer]
 
 
-def _confirm(summary: RepairSummary, lost: set[str]) -> None:
+def _select_closures(summary: RepairSummary, numbers: Sequence[int]) -> list[Closure]:
+    closures = dict(enumerate(summary.closures, 1))
+    if unknown := sorted(set(numbers) - set(closures)):
+        raise InvalidInputError(
+            _("The summary lists no access with this number."), location=", ".join(map(str, unknown))
+        )
+    return [closures[number] for number in numbers]
+
+
+def _print_closures(summary: RepairSummary, reopened: Sequence[Closure]) -> None:
+    print(_(texts.CLOSURES_HEADING))
+    for number, (closure, line) in enumerate(
+        zip(summary.closures, summary.describe_closures(), strict=True), 1
+    ):
+        text = _("NOT APPLIED: {line}").format(line=line) if closure in reopened else line
+        print(f"  {number}. {text}")
+    for line in summary.describe_closure_effects():
+        print(line)
+    print(_("If a thief made one of these changes, run the command again with --reopen and its number."))
+
+
+def _confirm(summary: RepairSummary, lost: set[str], reopened: Sequence[Closure]) -> None:
     print(*summary.describe(), sep="\n")
+    if summary.closures:
+        _print_closures(summary, reopened)
     if summary.missing_files:
         print(_(texts.MISSING_FILES_WARNING), *summary.missing_files, sep="\n  ")
     if kept := [each.name for each in summary.absent if each.name not in lost]:

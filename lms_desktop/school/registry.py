@@ -45,6 +45,7 @@ from lms_desktop.school.messages import threads  # noqa: F401
 from lms_desktop.school.paper import decisions, placements, print_runs, returned, scans, scripts  # noqa: F401
 from lms_desktop.school.people import (  # noqa: F401
     appearance,
+    ended_access,
     erasures,
     old_key_grants,
     passphrases,

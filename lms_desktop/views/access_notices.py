@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.overview.dashboard import AccessOverview
-from lms_desktop.client.people.access import clear_restore_notice
+from lms_desktop.client.people.access import NAMES_SHOWN, clear_restore_notice
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.key_holders import CourseKeyRow
@@ -21,7 +21,7 @@ def build_access_notices(page: Page, access: AccessOverview, reload: Callable[[]
     """Return a banner for each problem, with the button that solves it. `reload` renews `access`."""
     banners = []
     if access.was_restored:
-        banners.append(critical(_restore_banner(page, reload)))
+        banners.append(critical(_restore_banner(page, access.uninvited, reload)))
     if access.without_holder:
         text = ngettext(
             "No instructor can open {n} course: {titles}. Hand it over with the recovery kit.",
@@ -47,7 +47,7 @@ def _courses_banner(page: Page, button_name: str, template: str, courses: Sequen
     return Banner(text, "warning", button(_("Hand over ..."), button_name, on_click=open_dialog))
 
 
-def _restore_banner(page: Page, reload: Callable[[], None]) -> Banner:
+def _restore_banner(page: Page, uninvited: Sequence[str], reload: Callable[[], None]) -> Banner:
     async def clear() -> None:
         await clear_restore_notice(page.session)
         reload()
@@ -57,11 +57,14 @@ def _restore_banner(page: Page, reload: Callable[[], None]) -> Banner:
         ResetPassphrasesDialog(page, page.context, accounts).open()
 
     text = _(
-        "The school was recently restored or recovered from an earlier copy of its data. Repeat the "
-        "passphrase resets and changes, deactivations and erasures made after that copy. Check roles, course "
-        "staff, class teachers, the records keeper and the recovery kit. Reset any passphrase that may have "
-        "been stolen, and change your own."
+        "The school was recently restored or recovered from an earlier copy of its data. If passphrases were "
+        "changed, access was ended or data was erased after that copy, repeat whatever the repair did not "
+        "list. Check the class teachers and the records keeper."
     )
+    if uninvited:
+        text += " " + _("These people need a new invitation: {names}.").format(
+            names=summarize_names(uninvited, shown=NAMES_SHOWN)
+        )
     reset = button(
         _("Reset passphrases ..."),
         "dashboard.reset_all",

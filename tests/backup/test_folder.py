@@ -117,6 +117,28 @@ def test_pruning_removes_old_backups_and_unreferenced_parts(tmp_path: Path) -> N
         folders.verify_backup(listing.path, check_progress)  # raises if pruning removed one of its parts
 
 
+def test_extra_backups_push_out_no_other_and_go_once_there_is_a_newer_one(tmp_path: Path) -> None:
+    school = source_with_files()
+
+    def write(*, is_extra: bool) -> Path:
+        school.next_day()
+        share = tmp_path / "share"
+        share.mkdir(exist_ok=True)
+        return write_backup(
+            share, school, tmp_path / "journal", check_progress, keep=2, is_extra=is_extra
+        ).path
+
+    def remaining() -> list[Path]:
+        return [listing.path for listing in folders.list_backups(tmp_path / "share")]
+
+    monday, tuesday = write(is_extra=False), write(is_extra=False)
+    extras = [write(is_extra=True) for _change in range(3)]
+    assert remaining() == [extras[-1], tuesday, monday]
+    wednesday = write(is_extra=False)
+    assert remaining() == [wednesday, tuesday]
+    assert not list(wednesday.parent.glob("*.extra"))
+
+
 def test_the_later_of_two_backups_in_one_second_replaces_the_earlier(tmp_path: Path) -> None:
     school = source_with_files()
     school.backup_id = b"\xff" * 16

@@ -289,7 +289,8 @@ class ProcessCluster:
         key = self.keys.signing
         envelope = Envelope(1, os.urandom(16), 0, command.KIND, command.body()).sign(self.cluster_id, key)
         signature = repair_approval_statement(self.cluster_id, token, plan.info, history.head).sign(key)
-        machine.call(repair.FinishRepair(token, repair.KeySignature(key.public, signature), envelope.raw))
+        machine.call(repair.ApproveRepair(token, repair.KeySignature(key.public, signature), envelope.raw))
+        machine.call(repair.FinishRepair(token))
 
     def unsigned(self, machine: NodeProcess, request: AdminRequest) -> RunAdminRequest:
         """Sign a request as the administrator, for a running node's current boot."""

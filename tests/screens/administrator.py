@@ -25,7 +25,7 @@ from lms_desktop.protocol.local import (
     GetIdentity,
     MajorityRollback,
 )
-from lms_desktop.protocol.repair import History, OtherMachine, RepairAction, RepairPlan
+from lms_desktop.protocol.repair import Closure, ClosureKind, History, OtherMachine, RepairAction, RepairPlan
 from lms_desktop.school.machines.machines import RulesSupportRow
 from lms_desktop.views.audit.erasure import EraseEntryDialog, ErasePersonDialog
 from lms_desktop.views.cohorts.cohorts import CohortsDialog, EditCohortDialog
@@ -183,6 +183,10 @@ async def administrator_screens(
         Raw(),
         None,
         (),
+        closures=(
+            Closure(ClosureKind.PASSPHRASE, 0, "Omar Haddad", "Omar Haddad", history.timestamp),
+            Closure(ClosureKind.ACCOUNT, 0, "Nora Lind", session.person.name, history.timestamp),
+        ),
     )
     repair_dialog = RepairDialog(window, session.link, context.messages)
     repair_dialog.show_summary(RepairSummary(plan, ("Biology / Cells / Mia Larsen",), ()))

@@ -207,6 +207,23 @@ async def change_instructors(
     await _change_staff(session, course, keys, staff, kits)
 
 
+async def build_staff_removal(
+    session: Session, course: int, group: int, person: int, kit: RecoveryKey
+) -> CourseSetStaff:
+    """Build the command that takes a person off a course's staff, or off one group's unless `group` is 0.
+
+    If no instructor who can open the course is left, the user becomes one.
+
+    Raises:
+        InvalidInputError: The kit does not open the course.
+    """
+    keys, staff = await _open_course(session, course, [kit])
+    staff = [member for member in staff if (member.person, member.group) != (person, group)]
+    if not any(member.holds_key and not member.group for member in staff):
+        staff = _replace_member(staff, None, await _load_successor(session, session.person.number))
+    return await _build_change(session, course, keys, staff)
+
+
 async def _open_course(
     session: Session, course: int, kits: Sequence[RecoveryKey]
 ) -> tuple[_OpenedKeys, list[StaffAccessRow]]:

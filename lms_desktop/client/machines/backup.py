@@ -30,6 +30,7 @@ from lms_desktop.protocol.local import (
     StartBackup,
     VerifyBackup,
 )
+from lms_desktop.school.people.ended_access import get_last_ended_access
 from lms_desktop.school.people.recovery_kit import get_kit_extension
 
 LIST_TIMEOUT_S: Final = 60.0
@@ -45,15 +46,26 @@ def format_backup_warning(state: BackupState) -> str:
     return "" if latest.state is Health.OK else latest.what
 
 
-async def load_kit_warning(session: Session, state: BackupState) -> str:
-    """Return a warning if the latest backup predates a step in replacing the kit, and otherwise ""."""
+async def load_outdated_warning(session: Session, state: BackupState) -> str:
+    """Return a warning if the latest backup predates a new kit or the end of someone's access, or else ""."""
     if state.last is None:
         return ""
+    created_ms = state.last.created_ms
+    # A wrong clock can date a change in the future, and no backup would then end the warning.
+    current_ms = time.time_ns() // 1_000_000
     (extension,) = await session.query(get_kit_extension)
-    # A wrong clock can date the step in the future, and no backup would then end the warning.
-    if not state.last.created_ms < extension.timestamp <= time.time_ns() // 1_000_000:
-        return ""
-    return _("The recovery kit has changed, and the latest backup may need the old kit. Make a new backup.")
+    if created_ms < extension.timestamp <= current_ms:
+        return _(
+            "The recovery kit has changed, and the latest backup may need the old kit. Make a new backup."
+        )
+    if state.folder and state.completed is not None and not state.completed.is_on_own_disk:
+        return ""  # This machine makes that backup by itself, and a failure has its own warning.
+    if any(row.timestamp <= current_ms for row in await session.query(get_last_ended_access, created_ms)):
+        return _(
+            "Someone's access has ended since the latest backup, and restoring that would reopen it. Make a "
+            "new backup."
+        )
+    return ""
 
 
 def format_divergent_backups(backups: Sequence[BackupHead], zone: str) -> str:

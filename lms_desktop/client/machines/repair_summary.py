@@ -5,15 +5,37 @@ from typing import Final
 
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.i18n import N_, _, format_integer, ngettext
-from lms_desktop.protocol.repair import History, LostErasures, OtherMachine, RepairAction, RepairPlan
+from lms_desktop.protocol.repair import (
+    Closure,
+    ClosureKind,
+    History,
+    LostErasures,
+    OtherMachine,
+    RepairAction,
+    RepairPlan,
+)
+from lms_desktop.school.people.people import Role
 
 CONFLICT_WARNING: Final = N_(
     "The school's records exist in different versions, which cannot be merged. Choose the one to continue. "
     "Work in the others is set aside. Its authors can send it again if a computer or drive has it."
 )
 UNDO_WARNING: Final = N_(
-    "Any later passphrase changes, deactivations and erasures are undone, so repeat them after the repair."
+    "If passphrases were changed, access was ended or data was erased in records that no computer or drive "
+    "has, repeat that after the repair."
 )
+CLOSURES_HEADING: Final = N_("This access ended in the records that are set aside, and stays closed.")
+_CLOSURE_TEXTS: Final = {
+    ClosureKind.NEW_KIT: N_("The new recovery kit {name} stays cancelled."),
+    ClosureKind.DEVICE: N_("The device “{title}” of {name} stays removed."),
+    ClosureKind.COURSE_STAFF: N_("{name} stays off the staff of “{title}”."),
+    ClosureKind.PASSPHRASE: N_("The old passphrase of {name} stays invalid."),
+    ClosureKind.INVITATION: N_("The old invitation of {name} stays invalid."),
+    ClosureKind.ROLE: N_("{name} stays an instructor, and not an administrator."),
+    ClosureKind.ACCOUNT: N_("The account of {name} stays deactivated."),
+    ClosureKind.MACHINE: N_("The computer “{name}” stays removed."),
+    ClosureKind.KIT: N_("The recovery kit {name} was replaced or suspended, and stays suspended."),
+}
 DAMAGED_STATE_WARNING: Final = N_(
     "The computer that made this backup had damaged data. The school was rebuilt from its history, which is "
     "intact, but may differ from what that computer showed. Check recent accounts, submissions and grades, "
@@ -70,25 +92,105 @@ def describe_erasures(erasures: LostErasures, action: RepairAction) -> list[str]
     return lines
 
 
+def needs_reset(closure: Closure, kit_public: bytes) -> bool:
+    """Return whether a closure resets a passphrase. `kit_public` is the entered kit's encryption key, if any.
+
+    Removing staff rotates the course's key. If the kit does not open that, only a reset takes it from them.
+    """
+    if closure.kind is ClosureKind.COURSE_STAFF:
+        return closure.public != kit_public
+    return closure.kind in (ClosureKind.PASSPHRASE, ClosureKind.INVITATION)
+
+
+def describe_closure(closure: Closure, kit_public: bytes) -> str:
+    """Return a sentence that names the access which stays closed."""
+    if closure.kind is ClosureKind.COURSE_STAFF and needs_reset(closure, kit_public):
+        text = _(
+            "{name} had left the staff of “{title}”. Without its recovery kit, their passphrase is reset, "
+            "and you must remove them again."
+        )
+    elif closure.kind is ClosureKind.ROLE and closure.role == Role.STUDENT:
+        text = _("{name} stays a student, and not a member of staff.")
+    else:
+        text = _(_CLOSURE_TEXTS[closure.kind])
+    return text.format(name=closure.name, title=closure.title)
+
+
 @dataclass(frozen=True, slots=True)
 class RepairSummary:
-    """A prepared repair, with localised lines about missing files and about sources that have problems."""
+    """A prepared repair, with localised lines about missing files and about sources that have problems.
+
+    Attributes:
+        kit_public: The encryption key of the kit that was entered, if any.
+        administrator: The ID of the administrator who signs, or None if the kit is alone.
+    """
 
     plan: RepairPlan
     missing_files: tuple[str, ...]
     warnings: tuple[str, ...]
     newest_backup_ms: int | None = None
     needs_administrator: bool = False
+    kit_public: bytes = b""
+    administrator: int | None = None
+
+    @property
+    def closures(self) -> list[Closure]:
+        """The access that stays closed unless the user reopens it. Nobody is shut out by her own repair."""
+        return [each for each in self.plan.closures if not self._shuts_out_user(each)]
+
+    def _shuts_out_user(self, closure: Closure) -> bool:
+        if closure.subject != self.administrator:
+            return False
+        if closure.kind is ClosureKind.COURSE_STAFF:
+            return needs_reset(closure, self.kit_public)
+        return closure.kind in (ClosureKind.ACCOUNT, ClosureKind.ROLE, ClosureKind.INVITATION)
+
+    def describe_closures(self) -> list[str]:
+        """Return a line for each of `closures`, with who made the change and when."""
+        lines = []
+        for closure in self.closures:
+            line = describe_closure(closure, self.kit_public)
+            if closure.author_name:
+                when = format_datetime(closure.timestamp, self.plan.history.zone, now_ms())
+                origin = _("Last changed by {name}: {when}.").format(name=closure.author_name, when=when)
+                line = f"{line} {origin}"
+            lines.append(line)
+        return lines
+
+    def describe_closure_effects(self) -> list[str]:
+        """Say what keeping all of `closures` asks of the user."""
+        closures = self.closures
+        kinds = {each.kind for each in closures}
+        reset = {each.subject for each in closures if needs_reset(each, self.kit_public)}
+        lines = []
+        if self.administrator is None and kinds - {ClosureKind.MACHINE}:
+            lines.append(_("To keep this access closed, the kit appoints you as a new administrator."))
+        if self.administrator is None and any(each.needs_established for each in closures):
+            text = _(
+                "While the school keeps any of its computers, changes to administrators and kits also need "
+                "an administrator's passphrase, as it was in these records."
+            )
+            lines.append(text)
+        if self.administrator in reset:
+            lines.append(_("You get a new passphrase in the next step."))
+        if reset - {self.administrator}:
+            lines.append(_("People whose passphrase or invitation is listed will need a new invitation."))
+        if ClosureKind.COURSE_STAFF in kinds and self.kit_public:
+            lines.append(_("A course that would have no instructor passes to you."))
+        if ClosureKind.KIT in kinds:
+            lines.append(_("Replace the recovery kit straight afterwards, because it still opens backups."))
+        return lines
 
     @property
     def absent(self) -> list[OtherMachine]:
         """The storage computers of which the user must say whether they are lost."""
         if self.plan.action is not RepairAction.NEW_EPOCH:
             return []
+        removed = {each.subject for each in self.closures if each.kind is ClosureKind.MACHINE}
         return [
             each
             for each in self.plan.others
-            if each.is_storage and not (each.has_answered or each.has_refused)
+            if each.is_storage and not (each.has_answered or each.has_refused) and each.number not in removed
         ]
 
     def describe(self) -> list[str]:
@@ -147,7 +249,10 @@ class RepairSummary:
             )
             lines.append(text.format(count=format_integer(plan.omitted)))
         lines.append(_(UNDO_WARNING))
-        if plan.pending_kit is not None:
+        if len(self.closures) < len(plan.closures):
+            lines.append(_("Your own access had been reduced in the later records. You get it back."))
+        is_kit_cancelled = any(each.kind is ClosureKind.NEW_KIT for each in plan.closures)
+        if plan.pending_kit is not None and not is_kit_cancelled:
             kit_id, name = plan.pending_kit
             text = _(
                 "The new recovery kit {id}, printed by {name}, starts its waiting period again. If it was "

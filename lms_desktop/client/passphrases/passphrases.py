@@ -23,7 +23,7 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.people.passphrases import MAX_EARLIER_KEYS_BYTES, PassphraseChange, ReplacementKeys
-from lms_desktop.school.people.people import get_person_keys, list_former_keys
+from lms_desktop.school.people.people import PersonKeysRow, get_person_keys, list_former_keys
 from lms_desktop.trust.keyring import (
     STAFF_PASSPHRASE_WORDS,
     STUDENT_PASSPHRASE_WORDS,
@@ -57,9 +57,18 @@ async def prepare_change(session: Session, *, current: str) -> PreparedChange:
             _("Some of your changes were lost when the school was recovered."),
             hint=_("First choose Review in the status bar, and restore or discard them."),
         )
-    person = session.person.number
-    (row,) = await session.query(get_person_keys, person)
-    keys = (await unwrap_keys(session.cluster_id, row, current)).successor()
+    (row,) = await session.query(get_person_keys, session.person.number)
+    return await build_change(session, row, await unwrap_keys(session.cluster_id, row, current))
+
+
+async def build_change(session: Session, row: PersonKeysRow, current: PersonKeys) -> PreparedChange:
+    """Generate the keys that follow the user's `current` ones, and their passphrase. `row` is the user's.
+
+    Raises:
+        InvalidInputError: The passphrase has been changed too often since the last reset.
+    """
+    person = row.person
+    keys = current.successor()
     earlier_keys = keys.wrap_earlier()
     if len(earlier_keys) > MAX_EARLIER_KEYS_BYTES:
         raise InvalidInputError(

@@ -81,9 +81,10 @@ async def clear_restore_notice(session: Session) -> None:
 
 
 def needs_invitation(account: AccountRow) -> bool:
-    """Return whether an active account has neither a working passphrase nor an open invitation."""
+    """Return whether an active account has neither a working passphrase nor an invitation that works."""
     has_passphrase = account.has_signed_in and not account.is_revoked
-    return account.active and not has_passphrase and account.invitation is None
+    has_invitation = account.invitation is not None and not account.was_reset_by_repair
+    return account.active and not has_passphrase and not has_invitation
 
 
 @dataclass(frozen=True, slots=True)

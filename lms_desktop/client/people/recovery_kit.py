@@ -201,7 +201,7 @@ class Appointment:
         self._link = link
         self._school = school
         self._recovery = recovery
-        self._keys = PersonKeys.generate()
+        self.keys = PersonKeys.generate()
         self._signed: tuple[Person, Envelope] | None = None
 
     async def publish(self, user_data: Path) -> Session:
@@ -210,9 +210,9 @@ class Appointment:
         Raises:
             ClientError: The appointment was rejected, or has not committed yet. The message says which.
         """
-        self._signed = self._signed or await self._sign()
+        self._signed = self._signed or await self.sign()
         person, envelope = self._signed
-        session = Session(self._link, self._school, person, self._keys, user_data)
+        session = Session(self._link, self._school, person, self.keys, user_data)
         label = _("Appoint an administrator")
         timeouts = self._link.timeouts
         item = await self._link.call(Submit(envelope.raw, None, label), timeout_s=timeouts.outbox_s)
@@ -230,14 +230,15 @@ class Appointment:
         session.watch_access()
         return session
 
-    async def _sign(self) -> tuple[Person, Envelope]:
+    async def sign(self) -> tuple[Person, Envelope]:
+        """Return the new administrator, and the kit's command that creates the account."""
         cluster_id = self._school.cluster_id
         (kit,) = await self._link.query(get_kit)
         if kit.principal is None:
             raise InvalidInputError(Outcome.KIT_NOT_REGISTERED.message)
         person = Person(kit.next_principal, self.username, self.name, Role.ADMINISTRATOR, 1)
         wrapped = await asyncio.to_thread(
-            wrap_person_keys, self._keys, self.passphrase, cluster_id=cluster_id, person=person.number
+            wrap_person_keys, self.keys, self.passphrase, cluster_id=cluster_id, person=person.number
         )
         command = AdministratorAppoint(
             kit.state,
@@ -245,8 +246,8 @@ class Appointment:
             self.name,
             self.username,
             sort_name(self.name),
-            self._keys.signing.public,
-            self._keys.encryption.public,
+            self.keys.signing.public,
+            self.keys.encryption.public,
             wrapped,
         )
         return person, sign_with_kit(cluster_id, self._recovery, kit.principal, command)

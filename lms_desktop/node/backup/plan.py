@@ -47,12 +47,20 @@ class BackupPlan:
 
         A failed backup is retried after an hour.
         """
-        is_backing_off = 0 <= now_ms - self.failed_ms < RETRY_DELAY_MS
         return (
             bool(self.folder)
             and self._baseline_ms(now_ms) < self.last_scheduled_ms(now_ms)
-            and not is_backing_off
+            and not self.is_backing_off(now_ms)
         )
+
+    def is_backing_off(self, now_ms: int) -> bool:
+        """Return whether a backup has failed too recently to be retried."""
+        return 0 <= now_ms - self.failed_ms < RETRY_DELAY_MS
+
+    @property
+    def covered_ms(self) -> int:
+        """The cluster time up to which changes are in the last backup, or preceded the choice of folder."""
+        return self.since if self.completed is None else self.completed.contents.last_entry_ms
 
     def last_scheduled_ms(self, now_ms: int) -> int:
         """Return the latest occurrence of the scheduled local hour, in UTC milliseconds."""

@@ -10,6 +10,7 @@ from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.latest_values.service import LatestValueService
 from lms_desktop.node.machine.lifecycle import Lifecycle, MachineState
 from lms_desktop.protocol.local import BackupHead, NodeStatus
+from lms_desktop.school.people.ended_access import get_last_ended_access
 
 ADDRESS_POLLS: Final = 30
 ADDRESS_POLL_INTERVAL_S: Final = 0.1
@@ -31,6 +32,8 @@ class BackupReadiness:
         self._lifecycle = lifecycle
         self._values = values
         self._status = status
+        self._searched_ms = 0
+        self._access_ended_ms = 0
 
     @property
     def is_excluded(self) -> bool:
@@ -54,6 +57,19 @@ class BackupReadiness:
     def _is_current(self) -> bool:
         status = self._status()
         return status.quorum and status.catch_up_percent is None
+
+    def find_ended_access(self, after_ms: int) -> int | None:
+        """Return the cluster time at which someone's access last ended, if that was after `after_ms`.
+
+        It is called every second, so it searches only the entries that are new since the last call.
+        """
+        ledger = self._host.ledger
+        if not ledger.applied:
+            return None
+        for row in get_last_ended_access(ledger.db, max(after_ms, self._searched_ms)):
+            self._access_ended_ms = row.timestamp
+        self._searched_ms = ledger.timestamp - 1  # Later entries can have the same timestamp.
+        return self._access_ended_ms if self._access_ended_ms > after_ms else None
 
     def find_divergent(self, backups: Iterable[BackupHead]) -> tuple[BackupHead, ...]:
         """Return the backups that have records which the school lacks."""

@@ -1,4 +1,4 @@
-"""Runs backups nightly at the configured hour, and when staff request one."""
+"""Runs backups nightly at the configured hour, when staff request one, and when someone's access ends."""
 
 import asyncio
 import logging
@@ -29,6 +29,8 @@ BACKUP = "backup"
 CHECK = "check"
 LIST = "list"
 RELAY = "relay"
+QUIET_MS = 2_000
+"""How long after access has ended its backup starts, so that a batch of such changes makes only one."""
 _log = logging.getLogger(__name__)
 
 
@@ -53,6 +55,10 @@ class BackupScheduler:
         self._task: asyncio.Task[None] | None = None
         self._listing: tuple[str, asyncio.Task[tuple[BackupInfo, ...]]] | None = None
         self._saving = asyncio.Lock()
+        self._access_ended_ms: int | None = None  # in cluster time, if no backup has that change
+        self._access_noticed_ms: int | None = (
+            None  # by this machine's clock; None once the user has cancelled
+        )
         self.plan = plans.load(data_dir)
         self.check_result: Text = ""
         """A description of the last verification, or "" if there was none."""
@@ -90,15 +96,27 @@ class BackupScheduler:
             return
         self._last.tick()
         now = self._now_ms()
-        if self._job is None and self.plan.is_due(now):
+        is_nightly_due = self.plan.is_due(now)
+        if self._job is None and (is_nightly_due or self._is_extra_due(now)):
             try:
-                self.start_backup()
+                self.start_backup(is_extra=not is_nightly_due)
             except NodeError as error:
                 self._task = asyncio.get_running_loop().create_task(self._record_failure(error))
         if self.plan.is_overdue(now):
             self._alarms.set(Alarm.BACKUP_OVERDUE, reason=self.plan.error)
         else:
             self._alarms.clear(Alarm.BACKUP_OVERDUE)
+
+    def _is_extra_due(self, now_ms: int) -> bool:
+        """Return whether restoring the last backup would reopen access that has ended."""
+        plan = self.plan
+        if not plan.folder or plan.is_backing_off(now_ms):
+            return False
+        ended_ms = self._readiness.find_ended_access(plan.covered_ms)
+        if ended_ms != self._access_ended_ms:
+            self._access_ended_ms = ended_ms
+            self._access_noticed_ms = None if ended_ms is None else now_ms
+        return self._access_noticed_ms is not None and abs(now_ms - self._access_noticed_ms) >= QUIET_MS
 
     @property
     def running(self) -> BackupProgress | None:
@@ -144,8 +162,8 @@ class BackupScheduler:
             BackupPlan(folder, hour, keep, request.elsewhere and not folder, since, completed)
         )
 
-    def start_backup(self, *, accept_new_drive: bool = False) -> None:
-        """Start a backup in the background.
+    def start_backup(self, *, accept_new_drive: bool = False, is_extra: bool = False) -> None:
+        """Start a backup in the background. An extra one pushes no other out of those that are kept.
 
         Raises:
             NodeError: No folder is set or another job is running.
@@ -159,6 +177,8 @@ class BackupScheduler:
         options = ["--data", str(self._data_dir), "--keep", str(plan.keep)]
         if accept_new_drive:
             options.append("--new-drive")
+        if is_extra:
+            options.append("--extra")
         self._start(BACKUP, plan.folder, *options)
 
     async def relay_backup(self, request: local.RelayBackup) -> None:
@@ -189,8 +209,10 @@ class BackupScheduler:
         self._start(CHECK, self.plan.folder, "--list", name)
 
     def cancel(self) -> None:
-        """Cancel the running job, if any."""
+        """Cancel the running job, if any. An extra backup is not started again for the same change."""
         if self._job is not None:
+            if self._job.subcommand == BACKUP:
+                self._access_noticed_ms = None
             self._job.cancel()
 
     async def _discard(self, request: local.DiscardBackups) -> None:

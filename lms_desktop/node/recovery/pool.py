@@ -196,14 +196,18 @@ class Pool:
             )
         return RepairError(translatable(Alarm.OUTDATED.message), hint=hint)
 
-    def first_purged_since(self, head: bytes) -> int | None:
-        """Return the first tombstone whose purge the replayed branch has, and the branch at `head` lacks."""
+    def fork_with(self, head: bytes) -> int:
+        """Return the last index that the branch at `head` shares with the replayed one."""
         sql = """WITH RECURSIVE own (idx, head) AS (
                 SELECT idx, head FROM entries WHERE head = ?
                 UNION ALL SELECT own.idx - 1, previous FROM own JOIN entries USING (head)
                 WHERE NOT EXISTS (SELECT 1 FROM branch b WHERE b.idx = own.idx AND b.head = own.head))
             SELECT min(idx) FROM own"""
-        fork = select_int(self._db, sql, (head,))
+        return select_int(self._db, sql, (head,))
+
+    def first_purged_since(self, head: bytes) -> int | None:
+        """Return the first tombstone whose purge the replayed branch has, and the branch at `head` lacks."""
+        fork = self.fork_with(head)
         purged = "SELECT position FROM school_erased WHERE position <= ?1 AND purge > ?1 ORDER BY position"
         sql = "SELECT count(*) FROM branch b JOIN entries USING (head) WHERE b.idx = ? AND is_erased"
         for (index,) in self.ledger.db.execute(purged, (fork,)).fetchall() if self.ledger.applied else ():

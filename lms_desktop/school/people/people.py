@@ -81,6 +81,10 @@ RosterHash = Annotated[bytes, length_range(0, ROSTER_HASH_BYTES), Erasable(b"")]
 WrappedKeysBytes = Annotated[bytes, length_range(1, limits.MAX_WRAPPED_PERSON_KEYS_BYTES)]
 
 
+UNUSABLE_INVITATION_PREFIX = b"no code opens it"
+"""Starts the key of an invitation with which a repair revokes someone's keys. It has no code to hand out."""
+
+
 class WrappedKeysSet(Command):
     """Store the author's passphrase-wrapped keys, on creating a school.
 
@@ -652,7 +656,8 @@ class AccountRow(PersonRow):
 
     ``shares_username`` flags a duplicate username, which two administrators can create concurrently.
     ``is_revoked`` is as in `PersonKeysRow`. The courses of finished school years are not listed, and
-    ``has_past_courses`` says whether there are any.
+    ``has_past_courses`` says whether there are any. ``was_reset_by_repair`` says that their open invitation
+    has no code.
     """
 
     courses: Annotated[tuple[str, ...], length_range(0, MAX_ARRAY_ITEMS)]
@@ -663,6 +668,7 @@ class AccountRow(PersonRow):
     is_revoked: bool = False
     student_number: str = ""
     has_past_courses: bool = False
+    was_reset_by_repair: bool = False
 
 
 class PersonKeysRow(PersonRow):
@@ -736,6 +742,11 @@ def list_accounts(db: Database) -> list[AccountRow]:
             with_past_courses.add(person)
         else:
             titles.setdefault(person, []).append(title)
+    sql = """SELECT person FROM school_invitations JOIN school_principals ON number = invitation
+        WHERE state = ?1 AND substr(public, 1, length(?2)) = ?2"""
+    reset_by_repair = {
+        person for (person,) in db.execute(sql, (InvitationState.OPEN, UNUSABLE_INVITATION_PREFIX))
+    }
     shares = ", EXISTS (SELECT 1 FROM school_people o WHERE o.username = p.username AND o.person <> p.person)"
     cursor = db.execute(
         _PEOPLE.format(
@@ -749,6 +760,7 @@ def list_accounts(db: Database) -> list[AccountRow]:
         lambda row: {
             "courses": tuple(titles.get(row["person"], ())),
             "has_past_courses": row["person"] in with_past_courses,
+            "was_reset_by_repair": row["person"] in reset_by_repair,
         },
     )
 

@@ -82,7 +82,7 @@ class BackupPage(Page):
         super().__init__(context)
         self._state: BackupState | None = None
         self._warning = Banner("", "warning")
-        self._kit_warning = Banner("", "warning")
+        self._outdated_warning = Banner("", "warning")
         self._unsaved = Banner("", "accent")
         self._divergent = DivergentBackupsBanner(context, "backup")
         self._new_drive = button(
@@ -231,7 +231,7 @@ class BackupPage(Page):
             self._failure,
             self._unreachable,
             self._warning,
-            self._kit_warning,
+            self._outdated_warning,
             critical(self._incomplete),
             self._verify_result,
             self._unsaved,
@@ -248,7 +248,7 @@ class BackupPage(Page):
     async def load(self) -> None:
         state = await api.get_backup_state(self.session)
         self.show_state(state)
-        self._kit_warning.set_message(await api.load_kit_warning(self.session, state), "warning")
+        self._outdated_warning.set_message(await api.load_outdated_warning(self.session, state), "warning")
 
     def on_leave(self) -> None:
         self._timer.stop()

@@ -6,16 +6,18 @@ from collections.abc import Callable, Coroutine
 from pathlib import Path
 from typing import Any
 
-from PySide6.QtWidgets import QCheckBox, QLineEdit, QRadioButton, QWidget
+from PySide6.QtWidgets import QCheckBox, QLineEdit, QRadioButton, QVBoxLayout, QWidget
 
 from lms_desktop.client.connection.link import Link
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.machines import repair_summary as texts
 from lms_desktop.client.machines.repair import Repair, RepairKeys, find_drives
+from lms_desktop.client.machines.repair_closures import NewSignIn
 from lms_desktop.client.machines.repair_summary import RepairSummary
 from lms_desktop.i18n import _
 from lms_desktop.protocol.repair import History, RepairAction
 from lms_desktop.views.widgets import dialogs
+from lms_desktop.views.widgets.check_list import CheckList
 from lms_desktop.views.widgets.common import (
     Banner,
     button,
@@ -32,7 +34,10 @@ from lms_desktop.views.widgets.dialogs import Dialog, check_box, form_field
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit
 from lms_desktop.views.widgets.fields import RecoveryKeyEdit
 from lms_desktop.views.widgets.notifications import Notifier
+from lms_desktop.views.widgets.passphrase import passphrase_labels
 from lms_desktop.views.widgets.tasks import TaskScope
+
+CLOSURES_HEIGHT = 130
 
 
 class RepairDialog(Dialog):
@@ -47,6 +52,7 @@ class RepairDialog(Dialog):
         self._cleanup = TaskScope(messages)  # `tasks` ends with the dialog
         self.summary: RepairSummary | None = None
         self.lost: dict[int, QCheckBox] = {}
+        self.closures: CheckList | None = None
         self._keys_page = self._build_keys_page()
         self._page = self._keys_page
         self._progress = label("", "muted", wrap=True)
@@ -222,6 +228,7 @@ class RepairDialog(Dialog):
         history = summary.plan.history
         headline, *details = summary.describe()
         layout = vbox(Banner(headline, "accent"), label("\n".join(details), wrap=True), gap=10)
+        self.closures = self._add_closures(layout, summary) if summary.closures else None
         if summary.missing_files:
             names = dialogs.text_edit(
                 "repair.missing", _("Missing files"), "\n".join(summary.missing_files), 80
@@ -251,15 +258,76 @@ class RepairDialog(Dialog):
                 on_click=lambda: self._start(lambda: self._choose_history(history.signer)),
             )
             layout.addLayout(hbox(distrust, None))
-        self._show_page(wrap_layout(layout), _("R&epair"), lambda: self._finish(summary))
+        self._show_page(wrap_layout(layout), _("R&epair"), lambda: self._approve(summary))
 
-    async def _finish(self, summary: RepairSummary) -> None:
+    def _add_closures(self, layout: QVBoxLayout, summary: RepairSummary) -> CheckList:
+        lines = dict(enumerate(summary.describe_closures()))
+        closures = CheckList("repair.closures", _("Access that stays closed"))
+        closures.set_choices(lines, checked=lines)
+        closures.setFixedHeight(CLOSURES_HEIGHT)
+        heading = " ".join((_(texts.CLOSURES_HEADING), _("Untick any change that a thief made.")))
+        layout.addWidget(label(heading, wrap=True))
+        layout.addWidget(closures)
+        if len(lines) > 1:  # A thief can reset the whole school at once.
+            tick_all = button(
+                _("Tick all"),
+                "repair.tick_all",
+                kind="link",
+                on_click=lambda: closures.set_choices(lines, lines),
+            )
+            untick_all = button(
+                _("Untick all"),
+                "repair.untick_all",
+                kind="link",
+                on_click=lambda: closures.set_choices(lines, ()),
+            )
+            layout.addLayout(hbox(tick_all, untick_all, None))
+        if effects := summary.describe_closure_effects():
+            layout.addWidget(label(" ".join(effects), "muted", wrap=True))
+        return closures
+
+    async def _approve(self, summary: RepairSummary) -> None:
         assert self._repair is not None
         lost = [number for number, box in self.lost.items() if box.isChecked()]
-        await self._repair.finish(self._link, summary.plan, lost)
-        hint = _("If no administrator can sign in, choose “First time here?”, then use the recovery kit.")
+        ticked = set(self.closures.checked()) if self.closures is not None else set()
+        reopened = {closure for number, closure in enumerate(summary.closures) if number not in ticked}
+        sign_in = await self._repair.approve(summary, lost, reopened)
+        if sign_in is not None:
+            self._show_sign_in(summary, sign_in)
+        elif self.username.text():
+            await self._finish(summary, "")
+        else:
+            hint = _("If no administrator can sign in, choose “First time here?”, then use the recovery kit.")
+            await self._finish(summary, hint)
+
+    def _show_sign_in(self, summary: RepairSummary, sign_in: NewSignIn) -> None:
+        """Show the new passphrase before the repair takes effect, so that a power cut cannot lose it."""
+        advice = _(
+            "After the repair, sign in as “{username}” with this new passphrase. Write it down now, because "
+            "it will not be shown again."
+        )
+        written = check_box("repair.written", _("I have &written it down and kept it private"))
+        layout = vbox(
+            label(advice.format(username=sign_in.username), wrap=True),
+            *passphrase_labels(sign_in.passphrase, "repair.words"),
+            written,
+            gap=12,
+        )
+
+        async def proceed() -> None:
+            if written.isChecked():
+                await self._finish(summary, _("Sign in as “{username}”.").format(username=sign_in.username))
+            else:
+                self._show_sign_in(summary, sign_in)
+                self.error_banner.set_message(_("Write the passphrase down, and tick the box."), "danger")
+
+        self._show_page(wrap_layout(layout), _("R&epair"), proceed)
+
+    async def _finish(self, summary: RepairSummary, hint: str) -> None:
+        assert self._repair is not None
+        await self._repair.finish(self._link)
         message = _("{school} has been repaired.").format(school=summary.plan.school)
-        self.messages.success(message, hint="" if self.username.text() else hint, expires=False)
+        self.messages.success(message, hint=hint, expires=False)
         self.accept()
 
     def _abandon(self) -> None:

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.keys.key_unlock import format_as_digits
 from lms_desktop.client.passphrases.passphrases import PreparedChange, prepare_change, publish_change
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import label, named
+from lms_desktop.views.widgets.common import label
 from lms_desktop.views.widgets.dialogs import Dialog, check_box, form_field, secret_field
+from lms_desktop.views.widgets.passphrase import passphrase_labels
 
 
 class ChangePassphraseDialog(Dialog):
@@ -61,12 +60,6 @@ class NewPassphraseDialog(Dialog):
         )
         self._context = context
         self.change = change
-        spelling = ". ".join(f"{word}: {', '.join(word.upper())}" for word in change.passphrase.split())
-        words = named(label(change.passphrase, "secret", wrap=True), "new_passphrase.words", spelling)
-        digits = label(format_as_digits(change.passphrase), "secret", wrap=True)
-        for secret in (words, digits):
-            secret.setAlignment(Qt.AlignmentFlag.AlignCenter)
-            secret.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
         written = check_box("new_passphrase.written", _("I have &written it down and kept it private"))
         written.toggled.connect(self.submit_button.setEnabled)
         self.submit_button.setEnabled(False)
@@ -76,9 +69,7 @@ class NewPassphraseDialog(Dialog):
         )
         self.add(
             label(advice, wrap=True),
-            words,
-            label(_("Or type these digits instead, from left to right:"), "muted", wrap=True),
-            digits,
+            *passphrase_labels(change.passphrase, "new_passphrase.words"),
             written,
         )
         self.on_submit = self._publish

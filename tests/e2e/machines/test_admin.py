@@ -73,7 +73,7 @@ def test_restore_and_appoint_with_the_kit_alone(tmp_path: Path) -> None:
     key = read_recovery_key(school.folder / "recovery-kit.pdf")
 
     output = admin("repair", str(share), "--data", str(new.data), stdin=f"{key}\n\n{SCHOOL}\n")
-    assert "erasures are undone" in output
+    assert "repeat that after the repair" in output
     output = admin("appoint", "--data", str(new.data), stdin=f"{key}\nNia\nnia\n")
     passphrase = output.split("Your passphrase: ")[1].splitlines()[0]
 

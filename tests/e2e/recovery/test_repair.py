@@ -161,7 +161,8 @@ async def test_a_stolen_storage_computer_is_named_and_can_be_excluded(two: Drill
     forged, genuine = await repair.list_histories()
     assert (forged.signer_name, genuine.signer_name) == ("B", "A")
     assert await repair.list_histories([forged.signer]) == (genuine,)
-    await repair.finish(new.link, (await repair.prepare(genuine)).plan)
+    await repair.approve(await repair.prepare(genuine))
+    await repair.finish(new.link)
     assert {row.name for row in await new.link.query(list_machines) if row.active} == set("AN")
 
 
@@ -252,7 +253,7 @@ async def test_an_interrupted_repair_changes_nothing_and_can_be_run_again(one: D
     new.kill()
     await new.restart()
     with pytest.raises(ClientError, match="interrupted"):
-        await repair.finish(new.link, summary.plan)
+        await repair.approve(summary)
     assert (await new.link.hello()).cluster_id is None
 
     summary = await repair_school(new.link, one.kit, stick, two.sticks[0])

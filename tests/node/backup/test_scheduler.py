@@ -150,7 +150,12 @@ def make_scheduler(
 ) -> BackupScheduler:
     active_alarms = AlarmRegistry() if alarms is None else alarms
     server: Any = SimpleNamespace(register=lambda request, handler: None)
-    readiness: Any = SimpleNamespace(is_excluded=is_removed, is_isolated=False, find_divergent=tuple)
+    readiness: Any = SimpleNamespace(
+        is_excluded=is_removed,
+        is_isolated=False,
+        find_divergent=tuple,
+        find_ended_access=lambda after_ms: None,
+    )
     return BackupScheduler(
         folder, lambda: now, active_alarms, offline_tracker(folder, now), readiness, server
     )

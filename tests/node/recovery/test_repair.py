@@ -83,7 +83,8 @@ async def repair_as(
         )
         statement = statements.repair_approval_statement(school.cluster_id, approved, plan.info, last.head)
         approval = KeySignature(author.key.public, statement.sign(author.key))
-        await service.handle(repair.FinishRepair(TOKEN, approval, school.sign(author, command).raw))
+        await service.handle(repair.ApproveRepair(TOKEN, approval, school.sign(author, command).raw))
+        await service.handle(repair.FinishRepair(TOKEN))
     finally:
         await service.close()
     return plan

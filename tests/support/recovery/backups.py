@@ -9,6 +9,7 @@ from pathlib import Path
 from lms_desktop.backup import folder as folders
 from lms_desktop.backup.format import PartKind
 from lms_desktop.client.connection.link import Link
+from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.machines import backup
 from lms_desktop.client.machines.repair import Repair, RepairKeys
 from lms_desktop.client.machines.repair_summary import RepairSummary
@@ -33,8 +34,24 @@ from tests.support.polling import eventually
 async def back_up(session: Session, folder: Path) -> CompletedBackup:
     """Configure the folder, start a backup and wait until it is verified."""
     await backup.configure_backup(session, folder=str(folder), hour=2, keep=3)
-    before = (await backup.get_backup_state(session)).completed
-    await backup.start_backup(session)
+    before = None
+
+    async def start() -> bool:
+        """The node may be busy with a backup of its own, because someone's access has ended."""
+        nonlocal before
+        state = await backup.get_backup_state(session)
+        before = state.completed
+        if state.running is not None:
+            return False
+        try:
+            await backup.start_backup(session)
+        except NodeRequestError as error:
+            if "already in progress" not in str(error):
+                raise
+            return False
+        return True
+
+    await eventually(start)
 
     async def finished() -> CompletedBackup | None:
         state = await backup.get_backup_state(session)
@@ -42,6 +59,17 @@ async def back_up(session: Session, folder: Path) -> CompletedBackup:
         return state.completed if state.running is None and state.completed != before else None
 
     return await eventually(finished)
+
+
+async def mark_time(session: Session) -> int:
+    """Return a time that is after every change so far, and before the next one."""
+    until_ms = await session.now_ms()
+
+    async def has_passed() -> bool:
+        return await session.now_ms() > until_ms + 1
+
+    await eventually(has_passed)
+    return until_ms
 
 
 async def repair_school(
@@ -57,9 +85,8 @@ async def repair_school(
     await repair.search((await link.hello()).cluster_id)
     (history,) = filter(choose, await repair.list_histories(goes_back=until_ms is not None))
     summary = await repair.prepare(history, until_ms)
-    await repair.finish(
-        link, summary.plan, [each.number for each in summary.plan.others if each.name in lost]
-    )
+    await repair.approve(summary, [each.number for each in summary.plan.others if each.name in lost])
+    await repair.finish(link)
     return summary
 
 
@@ -72,7 +99,8 @@ async def restore_school(
         await repair.search((await link.hello()).cluster_id, use_network=False)
         histories = await repair.list_histories()
         summary = await repair.prepare(max(histories, key=lambda history: (history.epoch, history.index)))
-        await repair.finish(link, summary.plan, [each.number for each in summary.plan.others])
+        await repair.approve(summary, [each.number for each in summary.plan.others])
+        await repair.finish(link)
     finally:
         await repair.cancel()
     return summary
