@@ -4,8 +4,8 @@ from pathlib import Path
 
 from lms_desktop.client.concurrency import finish_in_thread
 from lms_desktop.client.files.secret_files import remember_secret_file
-from lms_desktop.client.files.student_downloads import remember_downloads
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.student_downloads import remember_downloads
 
 
 async def remember_export(

@@ -11,7 +11,14 @@ from lms_desktop.school import (
     year_files,  # noqa: F401
 )
 from lms_desktop.school.attendance import attendance, lesson_end  # noqa: F401
-from lms_desktop.school.audit import audit, held_changes, personal_data, rejections, retention  # noqa: F401
+from lms_desktop.school.audit import (  # noqa: F401
+    audit,
+    ended_access,
+    held_changes,
+    personal_data,
+    rejections,
+    retention,
+)
 from lms_desktop.school.audit import decisions as review_decisions  # noqa: F401
 from lms_desktop.school.cohorts import cohorts, deactivation, membership_dates  # noqa: F401
 from lms_desktop.school.courses import (
@@ -45,7 +52,6 @@ from lms_desktop.school.messages import threads  # noqa: F401
 from lms_desktop.school.paper import decisions, placements, print_runs, returned, scans, scripts  # noqa: F401
 from lms_desktop.school.people import (  # noqa: F401
     appearance,
-    ended_access,
     erasures,
     old_key_grants,
     passphrases,

@@ -3,14 +3,12 @@
 Only administrators may do this.
 """
 
-import asyncio
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from lms_desktop.client.connection.link import reads_committed
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.machines.backup_trial import delete_abandoned_trial
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.audit.audit import Purge, list_erasable_entries, list_name_entries
@@ -149,7 +147,6 @@ async def erase(
         sent = await session.send(purge, label=_("Erase content"))
         is_committed = is_committed and not sent.is_pending
         on_progress(start + len(batch))
-    await asyncio.to_thread(delete_abandoned_trial, session.user_data)
     return is_committed
 
 

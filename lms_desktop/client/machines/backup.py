@@ -30,7 +30,7 @@ from lms_desktop.protocol.local import (
     StartBackup,
     VerifyBackup,
 )
-from lms_desktop.school.people.ended_access import get_last_ended_access
+from lms_desktop.school.audit.ended_access import get_last_ended_access
 from lms_desktop.school.people.recovery_kit import get_kit_extension
 
 LIST_TIMEOUT_S: Final = 60.0

@@ -10,7 +10,7 @@ from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.latest_values.service import LatestValueService
 from lms_desktop.node.machine.lifecycle import Lifecycle, MachineState
 from lms_desktop.protocol.local import BackupHead, NodeStatus
-from lms_desktop.school.people.ended_access import get_last_ended_access
+from lms_desktop.school.audit.ended_access import get_last_ended_access
 
 ADDRESS_POLLS: Final = 30
 ADDRESS_POLL_INTERVAL_S: Final = 0.1

@@ -16,9 +16,9 @@ from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.open_files import probably_open
 from lms_desktop.client.files.secret_files import SecretFile, delete_secret_file, list_secret_files
-from lms_desktop.client.files.student_downloads import keep_downloads, list_downloads
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.student_downloads import keep_downloads, list_downloads
 from lms_desktop.client.submissions import unsubmitted, working_copies
 from lms_desktop.client.submissions.working_copies import EditedFile
 from lms_desktop.client.workspaces.workspace import Workspace

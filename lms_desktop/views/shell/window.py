@@ -576,17 +576,20 @@ class AppWindow(QWidget):
 
     async def _delete_abandoned_copies(self, session: Session) -> None:
         """Delete the copies of students' data that a power cut, or someone who never signed out, has left."""
-        from lms_desktop.client.files.student_downloads import delete_abandoned_downloads
         from lms_desktop.client.machines.backup_trial import delete_abandoned_trial
+        from lms_desktop.client.student_downloads import delete_abandoned_downloads
 
         await asyncio.to_thread(delete_abandoned_downloads, session)
         await asyncio.to_thread(delete_abandoned_trial, self.user_data)
 
     async def _delete_downloads(self, session: Session | None) -> None:
         """Delete a student's downloads of her grades and data, except those that she chose to keep."""
-        from lms_desktop.client.files.student_downloads import delete_downloads
+        from lms_desktop.client.student_downloads import delete_downloads
 
-        if session is not None and await asyncio.to_thread(delete_downloads, session):
+        if session is None:
+            return
+        remaining = await asyncio.to_thread(delete_downloads, session)
+        if remaining:
             self.messages.warning(
                 _("A download of your grades or data could not be deleted."),
                 hint=_("Close it in other programs, and delete it yourself."),
