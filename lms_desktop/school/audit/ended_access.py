@@ -1,7 +1,5 @@
 """When someone's access last ended. A backup from before then would reopen it."""
 
-from typing import Final
-
 from lms_desktop.school.courses.courses import CourseSetGroup, CourseSetStaff
 from lms_desktop.school.courses.key_holders import CourseRepairKeys
 from lms_desktop.school.home_access.devices import DeviceRevoke
@@ -13,9 +11,14 @@ from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.schema import Database
 from lms_desktop.school.waits import WaitCancel, WaitKind
 
-# The audit log does not say what a change of staff or of a machine did. Every change to a course that has
-# ever lost staff therefore counts, which at worst asks for a backup too many.
-_ENDS_ACCESS: Final = f"""CASE
+
+def _ends_access_sql() -> str:
+    """Return the condition on an audit entry `a`. A command has its `KIND` only once its rule is loaded.
+
+    The audit log does not say what a change of staff or of a machine did. Every change to a course that has
+    ever lost staff therefore counts, which at worst asks for a backup too many.
+    """
+    return f"""CASE
     WHEN a.kind IN ({PersonInvite.KIND}, {PassphraseChange.KIND}, {DeviceRevoke.KIND}) THEN TRUE
     WHEN a.kind IN ({KitSuspend.KIND}, {KitReplace.KIND}) THEN TRUE
     WHEN a.kind = {PersonSetActive.KIND} THEN NOT a.count
@@ -44,6 +47,6 @@ def get_last_ended_access(db: Database, after: int) -> list[EndedAccessRow]:
         SELECT a.timestamp FROM school_audit a
         WHERE a.position > coalesce(
             (SELECT position FROM school_audit WHERE timestamp <= ? ORDER BY position DESC LIMIT 1), 0)
-        AND a.code = 0 AND {_ENDS_ACCESS}
+        AND a.code = 0 AND {_ends_access_sql()}
         ORDER BY a.position DESC LIMIT 1"""
     return fetch_rows(EndedAccessRow, db.execute(sql, (after,)))
