@@ -97,6 +97,9 @@ class LessonApps:
             )
         return self._sessions[login]
 
+    async def sign_in(self, login: UserLogin) -> None:
+        await self._session(login)
+
     async def version(self) -> str:
         return __version__
 
