@@ -47,7 +47,6 @@ _LIBRARIES: Final = (
     "natsort",
     "pathspec",
     "tzdata",
-    "webvtt-py",
 )
 _RESOURCES: Final = ("locales.tsv", "translations/*/*/messages.mo", "tutor/*.txt", "words.txt")
 _MESSAGES: Final = {
@@ -73,10 +72,10 @@ _MESSAGES: Final = {
 """The messages that the page's JavaScript shows before Python has started, or if it cannot start."""
 _MIN_COMPRESSED_BYTES: Final = 50_000
 _STDLIB: Final = "vendor/python_stdlib.zip"
-_PROGRAM: Final = "from lms_desktop.web.browser import preload; preload('fr'); import webvtt"
+_PROGRAM: Final = "from lms_desktop.web.browser import preload; preload('fr')"
 """The program that is run to find which modules to precompile.
 
-It imports what every visit needs, what a translated page needs, and the library for subtitles.
+It imports what every visit needs, and what a translated page needs.
 """
 _NEVER_IMPORTED_LATER: Final = re.compile(
     r"python/(lms_desktop|babel/messages"
