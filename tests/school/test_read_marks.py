@@ -167,6 +167,7 @@ def test_an_assignment_says_what_changed_for_students(classroom: Classroom) -> N
     assert changes(classroom) == []
     item.edit(text="Write less.")
     assert changes(classroom) == [AssignmentChange.CONTENT]
+    item.read(item.edit(text="Write more."))
     item.edit(due=item.load().content.due - DAY)
     assert changes(classroom) == [AssignmentChange.DUE_DATE]
 

@@ -2,7 +2,12 @@
 
 from lms_desktop.client.courses import announcements
 from lms_desktop.client.courses.audience import assign_to
-from lms_desktop.client.courses.extensions import grant_extension, remove_extension, set_exemption
+from lms_desktop.client.courses.extensions import (
+    close_assignment,
+    grant_extension,
+    remove_extension,
+    set_exemption,
+)
 from lms_desktop.client.overview.dashboard import load_student_overview
 from lms_desktop.client.overview.inbox import load_inbox
 from lms_desktop.client.session import Session
@@ -11,6 +16,7 @@ from lms_desktop.school.courses.announcements import Announcement
 from tests.e2e.lab import DAY_MS, Classroom
 from tests.support.async_tests import async_test
 from tests.support.grades.gradebook import edit
+from tests.support.grades.graders import submit_source
 from tests.support.polling import eventually
 
 
@@ -141,3 +147,45 @@ async def test_a_corrected_announcement_is_unread_again_however_old_it_is(classr
     await announcements.edit(teacher, announcement=test_id, replaces=test_id, content=corrected)
     assert await headings(student) == ["Updated announcement:"]
     await read_everything(student)
+
+
+@async_test
+async def test_the_classs_due_date_is_news_only_if_it_moves_hers(classroom):
+    student, classmate = classroom.students
+    (status,) = (await load_student_overview(classmate)).statuses
+    await extend(classroom, student, 9)
+    await read_everything(student)
+    await read_everything(classmate)
+    await edit(classroom, classroom.assignment, due=status.due + DAY_MS)
+    assert await headings(student) == []
+    assert await headings(classmate) == ["Due date changed:"]
+    await edit(classroom, classroom.assignment, text="Write less.")
+    assert await headings(student) == ["Updated:"]
+    await edit(classroom, classroom.assignment, due=status.due + 10 * DAY_MS)
+    assert await headings(student) == ["Due date changed:"]
+
+
+@async_test
+async def test_an_early_closing_is_announced_to_those_who_owe_the_work(classroom):
+    teacher = classroom.instructor
+    student, classmate = classroom.students
+    await submit_source(classmate, classroom.assignment, "main.c", "int main;")
+    await read_everything(classmate)
+    for _time in range(2):
+        await close_assignment(teacher, assignment=classroom.assignment)
+        assert await headings(student) == ["Closed for submissions:"]
+        assert await headings(classmate) == []
+        await read_everything(student)
+        await close_assignment(teacher, assignment=classroom.assignment, closed=False)
+
+
+@async_test
+async def test_a_closing_is_not_announced_during_an_extension_or_after_the_due_date(classroom):
+    student, classmate = classroom.students
+    await extend(classroom, student, 9)
+    await edit(classroom, classroom.assignment, due=await student.now_ms() - DAY_MS)
+    await read_everything(student)
+    await read_everything(classmate)
+    await close_assignment(classroom.instructor, assignment=classroom.assignment)
+    assert await headings(student) == []
+    assert await headings(classmate) == []
