@@ -140,6 +140,6 @@ def _is_only_root(expression: Expression, key: Expression) -> bool:
         return False
     for offset in (0, -1, 7, -13, 1009, -1013):
         value = value_at(expression, {name: root + offset})
-        if value is None or abs(value - slope * offset) > _NEGLIGIBLE * max(1, abs(value)):
+        if value is None or abs(value - slope * offset) > _NEGLIGIBLE * max(Decimal(1), abs(value)):
             return False
     return True
