@@ -18,6 +18,7 @@ from lms_desktop.cli.reporting import CommandReport, ExitError, ExitStatus, prin
 from lms_desktop.cli.signed_in import add_node_options, require_service
 from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.machines.check_state import LastCheck, list_last_checks, load_check_state
 from lms_desktop.client.machines.diagnostics import Finding, Health
 from lms_desktop.client.machines.lab_health import VOTER_ROLES, LabArea, LabHealth, assess_lab, observe_lab
 from lms_desktop.client.machines.machines import load_lab_backups
@@ -49,6 +50,7 @@ class ComputerListing:
     confirmed_ids: frozenset[int]
     replaced_ids: frozenset[int]
     last_backup_s: int | None
+    checks: Sequence[LastCheck] = ()
 
     @property
     def local_id(self) -> int | None:
@@ -106,6 +108,7 @@ async def _load_listing(link: NodeClient) -> ComputerListing:
     rows = await link.query(list_machines) if machines else []
     replaced = await link.query(list_replaced_machines) if machines else []
     last_backup = backups.state.last if backups else None
+    check_state = await load_check_state(link) if machines else None
     return ComputerListing(
         status,
         assess_lab(observe_lab(machines, status, backups=backups)),
@@ -113,6 +116,7 @@ async def _load_listing(link: NodeClient) -> ComputerListing:
         frozenset(row.machine for row in rows if row.storage_confirmed),
         frozenset(row.machine for row in replaced),
         last_backup.created_ms // 1000 if last_backup else None,
+        list_last_checks(check_state) if check_state else (),
     )
 
 
@@ -122,6 +126,7 @@ def _report(listing: ComputerListing) -> CommandReport:
         "id": listing.local_id,
         "quorum": listing.status.quorum,
         "last_backup": listing.last_backup_s,
+        "last_checks": {check.name: check.finished_ms // 1000 or None for check in listing.checks},
         "problems": [asdict(row) for row in listing.problems],
         "computers": [_as_json(row, listing) for row in listing.members],
     }
@@ -197,6 +202,9 @@ def format_metrics(listing: ComputerListing | None) -> str:
         ("quorum", "Whether the school accepts changes."): [({}, listing.status.quorum)],
         ("last_backup_timestamp_seconds", "When the latest backup was made, or 0."): [
             ({}, listing.last_backup_s or 0)
+        ],
+        ("last_check_timestamp_seconds", "When a check of this computer last finished, or 0."): [
+            ({"check": check.name}, check.finished_ms // 1000) for check in listing.checks
         ],
         ("errors", "The number of errors in the lab, by area."): [
             ({"area": area}, count) for area, count in errors.items()

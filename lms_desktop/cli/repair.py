@@ -29,6 +29,7 @@ from lms_desktop.school.courses.key_holders import list_course_keys
 from lms_desktop.school.deadlines import load_zone
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.people.recovery_kit import get_course_kit
+from lms_desktop.school.year_archives import list_year_archives
 from lms_desktop.trust.keyring import kit_id
 from lms_desktop.trust.primitives import EncryptionKey
 
@@ -191,7 +192,8 @@ async def rehearse(
         summary = await repair.prepare(history)
         with closing(connect_reader(folder / STAGING_FOLDER / LEDGER_FILE)) as db:
             locked = list(_describe_locked_courses(db, parse_recovery_key(recovery_key).encryption))
-        return replace(summary, warnings=(*summary.warnings, *locked))
+            archived_years = tuple(row.name for row in list_year_archives(db))
+        return replace(summary, warnings=(*summary.warnings, *locked), archived_years=archived_years)
     finally:
         await service.close()
 

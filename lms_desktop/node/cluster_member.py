@@ -46,6 +46,7 @@ from lms_desktop.node.replication.learner import ReplicationClient, ReplicationS
 from lms_desktop.node.replication.maintenance import LogMaintenance
 from lms_desktop.node.replication.missing_content import ContentFetcher
 from lms_desktop.node.replication.status_poller import StatusPoller
+from lms_desktop.node.replication.unsynced_log import UnsyncedLog
 from lms_desktop.node.snapshots.old_entries import OldEntryFetcher
 from lms_desktop.node.snapshots.producer import SnapshotProducer
 from lms_desktop.node.storage.log_storage import LogStorage
@@ -113,7 +114,8 @@ class ClusterMember:
 
         self._gossip = gossip = Gossip(host, self._local_status)
         status_poller = StatusPoller(host, gossip)
-        self.observer = PeerObserver(transport, gossip, clock)
+        unsynced_log = UnsyncedLog(local_machine.folder, host, gossip)
+        self.observer = PeerObserver(transport, gossip, clock, unsynced_log.count)
         maintenance = LogMaintenance(host, restart)
         self._replication_server = replication_server = ReplicationServer(
             local_machine, host, load_announcement(local_machine.folder)
@@ -136,6 +138,7 @@ class ClusterMember:
             local_machine, host, notices, lifecycle, majority_rollback, use_mdns=use_mdns
         )
         rebuilder = RebuildCoordinator(local_machine, host, gossip)
+        checks = app_service.create_checks(rebuilder, restart)
         source = DataFolderSource(local_machine, host, replication_server)
         self.for_repair = RunningMember(
             local_machine.cluster, host, gossip, store, source, epoch_notifier, rebuilder
@@ -173,6 +176,7 @@ class ClusterMember:
             maintenance,
             boot_monitor,
             rollback_check,
+            checks,
         )
         self._start_callbacks = tuple(component.start for component in to_start)
         # The rebuilder saves its evidence first, because gossip may clear the alarm.
@@ -180,6 +184,7 @@ class ClusterMember:
             rebuilder,
             gossip,
             status_poller,
+            unsynced_log,
             majority_rollback,
             replication_server,
             membership,
@@ -201,7 +206,9 @@ class ClusterMember:
             partial(epoch_notifier.left_out.follow_storage_nodes, gossip.reports),
         )
         to_close = (
+            checks,
             status_poller,
+            unsynced_log,
             boot_monitor,
             rollback_check,
             epoch_notifier,

@@ -52,6 +52,7 @@ from lms_desktop.node.recovery.repair import RepairService, RepairSite
 from lms_desktop.node.snapshots.installer import SnapshotInstaller, discard_snapshot
 from lms_desktop.node.storage.database import LEDGER_FILE, list_quarantined, read_ahead
 from lms_desktop.node.storage.log_storage import LogStorage
+from lms_desktop.node.table_check import rebuild_if_scheduled
 from lms_desktop.node.table_rebuild import rebuild_from_own_log
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.authenticator import Authenticator
@@ -179,6 +180,7 @@ class Node:
             interval = self._options.timeouts.snapshot_interval_entries
             storage = await upgrade.open_storage(self._folder, interval, report)
             self._has_rebuilt_tables = await rebuild_from_own_log(storage, interval, report_rebuild)
+            self._has_rebuilt_tables |= await rebuild_if_scheduled(storage, interval, report_rebuild)
             await upgrade.update_archives(self._folder, report)
         except (NodeError, OSError, sqlite3.Error) as error:
             clear_startup_status(self._folder)  # On a full disk, the error needs its space.

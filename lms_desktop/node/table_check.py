@@ -6,6 +6,7 @@ transaction, so the node may keep running. The replay goes into a temporary data
 """
 
 import asyncio
+import logging
 import sqlite3
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
@@ -17,6 +18,8 @@ import msgpack
 
 from lms_desktop.errors import translatable
 from lms_desktop.node import upgrade
+from lms_desktop.node.checks.state import CheckStore
+from lms_desktop.node.checks.tables import REBUILD_MARKER
 from lms_desktop.node.errors import NodeError, corruption_error
 from lms_desktop.node.ledger import tables
 from lms_desktop.node.ledger.ledger import Ledger
@@ -28,6 +31,8 @@ from lms_desktop.node.storage.log_storage import LEDGER_FILE, LogStorage
 from lms_desktop.node.storage.segment_files import SEGMENTS_DIR, SegmentDirectory
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.system import filesystem
+
+_log = logging.getLogger(__name__)
 
 
 class TableDifference(NamedTuple):
@@ -85,14 +90,44 @@ def replace_with_replay(folder: Path, on_progress: Callable[[int], None]) -> Non
         closing(DataDirectory.open(folder)),
         closing(LogStorage.open(folder)) as storage,
     ):
-        applied, digest = _require_target(storage.db, folder)
-        filesystem.remove_folder(folder / files.SNAPSHOTS_DIR, ignore_errors=True)  # It has the wrong rows.
-        interval = Timeouts().snapshot_interval_entries
-        try:
-            storage.db.execute(migrations.REPLAY)
-            asyncio.run(upgrade.replay(storage, applied, digest, interval, on_progress))
-        finally:
-            storage.rollback()
+        asyncio.run(_replay(storage, Timeouts().snapshot_interval_entries, on_progress))
+
+
+async def rebuild_if_scheduled(
+    storage: LogStorage, snapshot_interval: int, on_progress: Callable[[int], None]
+) -> bool:
+    """Recreate a starting node's tables if its own check asked for that. Return whether they were replaced.
+
+    The request is used up first. After a power cut or a failure, the node starts with the tables that it had,
+    and waits for its turn again.
+    """
+    folder = storage.path.parent
+    if not (folder / REBUILD_MARKER).exists():
+        return False
+    filesystem.remove(folder / REBUILD_MARKER)
+    try:
+        with _explaining_errors(folder):
+            await _replay(storage, snapshot_interval, on_progress)
+    except NodeError as error:
+        _log.error("could not rebuild the tables: %s", error)
+        return False
+    _log.warning("rebuilt the tables from the log")
+    return True
+
+
+async def _replay(storage: LogStorage, snapshot_interval: int, on_progress: Callable[[int], None]) -> None:
+    folder = storage.path.parent
+    applied, digest = _require_target(storage.db, folder)
+    filesystem.remove_folder(folder / files.SNAPSHOTS_DIR, ignore_errors=True)  # It has the wrong rows.
+    try:
+        storage.db.execute(migrations.REPLAY)
+        await upgrade.replay(storage, applied, digest, snapshot_interval, on_progress)
+    finally:
+        storage.rollback()
+    state = CheckStore(folder)
+    if state.passes.tables.has_differences:
+        state.passes.tables.has_differences = False
+        await state.save()
 
 
 def _differences(stored: sqlite3.Connection, replayed: sqlite3.Connection) -> Iterator[TableDifference]:

@@ -9,6 +9,7 @@ from enum import Enum, Flag, auto
 from typing import Final, NamedTuple
 
 from lms_desktop.i18n import N_
+from lms_desktop.wire import values_since
 
 
 class Capability(Flag):
@@ -55,6 +56,7 @@ class _AlarmSpec(NamedTuple):
     self_healing: bool = False
 
 
+@values_since(TABLES_DIFFER=3)
 class Alarm(Enum):
     """Every alarm that a node can raise. A member's value is its wire name."""
 
@@ -316,6 +318,14 @@ class Alarm(Enum):
         SELF_REPAIR_REMEDY,
         self_healing=True,
     )
+    TABLES_DIFFER = _AlarmSpec(
+        "tables_differ",
+        N_("This computer's database differs from the school's history, so it may show wrong data."),
+        N_(
+            "Use another computer for grades, and leave this one on. It repairs itself once no exam is "
+            "running and the storage computers are on."
+        ),
+    )
     TABLES_REBUILT = _AlarmSpec(
         "tables_rebuilt",
         N_("This computer's database was damaged, and has been rebuilt from the school's history."),
@@ -424,6 +434,7 @@ STORAGE_ALARMS: Final = (
     Alarm.BLOB_STORE_DAMAGED,
     Alarm.BLOBS_MISSING,
     Alarm.BACKUP_DAMAGED,
+    Alarm.TABLES_DIFFER,
     Alarm.SNAPSHOTS_LARGE,
 )
 """Alarms that administrators see on any computer."""

@@ -11,12 +11,14 @@ counts only for earlier uses of its files, in the courses that had ended with it
 from typing import Annotated, Final
 
 from lms_desktop.i18n import N_
+from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import Role, require_administrator, require_established, role_of
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
+    active_rules_version,
     insert,
     register_tables,
     require,
@@ -38,6 +40,7 @@ from lms_desktop.school.years import is_year_finished, last_year_sql
 FINGERPRINT_BYTES: Final = 12
 """Among ten million files, the probability that any two share a fingerprint is below 1e-15."""
 MAX_FILES_PER_COMMAND: Final = 4_000
+VERIFY_INTERVAL_MS: Final = 365 * DAY
 
 Fingerprints = Annotated[
     tuple[Annotated[bytes, length_range(FINGERPRINT_BYTES)], ...], length_range(1, MAX_FILES_PER_COMMAND)
@@ -59,6 +62,12 @@ class YearFilesAttach(Command):
 
     year: Number
     files: Fingerprints
+
+
+class YearArchiveVerify(Command):
+    """Declare that both copies of a year's archive have just been read back in full (administrators)."""
+
+    year: Number
 
 
 register_tables("""
@@ -208,3 +217,58 @@ def _apply_year_files_attach(db: Database, command: YearFilesAttach, ctx: Comman
         AND (SELECT year FROM school_file_listings l WHERE l.listing = f.listing) = ?"""
     db.executemany(sql, rows)
     return RuleResult((command.year, len(rows)), Changes.SCHOOL, subject=name)
+
+
+@rule(
+    YearArchiveVerify,
+    822,
+    N_("{who} tried to verify a year archive."),
+    N_("{who} verified both copies of the year archive {subject}."),
+    since=3,
+)
+def _apply_year_archive_verify(db: Database, command: YearArchiveVerify, ctx: CommandContext) -> RuleResult:
+    """The audit entry is the only record. It points at the year's first listing, by which it is found."""
+    require_administrator(db, ctx)
+    name = _require_year_name(db, command.year)
+    sql = "SELECT min(listing) FROM school_file_listings WHERE year = ?"
+    (listing,) = db.execute(sql, (command.year,)).fetchone()
+    return RuleResult((command.year,), Changes.SCHOOL, subject=name, subject_index=listing)
+
+
+class YearArchiveRow(Row):
+    """A year that has files only in its archive, and when that was written or last verified (Unix ms)."""
+
+    year: int
+    name: str
+    verified_at: int
+
+
+@query
+def list_year_archives(db: Database) -> list[YearArchiveRow]:
+    """Return the years that have freed files, oldest first.
+
+    A later listing is no verification, because its drives may lack the files of the earlier ones.
+    """
+    sql = f"""
+        WITH ended AS (
+            SELECT l.listing, l.year FROM school_file_listings l
+            CROSS JOIN school_waits w ON w.wait = l.wait AND w.state = {WaitState.ENDED:d})
+        SELECT y.id AS year, y.name, max(
+            (SELECT min(u.timestamp) FROM ended e CROSS JOIN school_audit u ON u.position = e.listing
+                WHERE e.year = y.id),
+            (SELECT coalesce(max(u.timestamp), 0) FROM ended e
+                CROSS JOIN school_audit u ON u.subject_index = e.listing
+                WHERE e.year = y.id AND u.kind = {YearArchiveVerify.KIND:d})) AS verified_at
+        FROM school_years y
+        WHERE EXISTS (SELECT 1 FROM ended WHERE year = y.id) AND EXISTS (
+            SELECT 1 FROM school_freed_files WHERE listing IN (SELECT listing FROM ended WHERE year = y.id))
+        ORDER BY y.first"""
+    return fetch_rows(YearArchiveRow, db.execute(sql))
+
+
+@query
+def list_unverified_archives(db: Database, now: int) -> list[YearArchiveRow]:
+    """Return the archives that have not been verified for a year, once the school can record that."""
+    if active_rules_version(db) < YearArchiveVerify.SINCE:
+        return []
+    return [row for row in list_year_archives(db) if now - row.verified_at > VERIFY_INTERVAL_MS]

@@ -12,9 +12,10 @@ from lms_desktop.school.courses.materials import material_manifests
 from lms_desktop.school.grading.regrade_requests import RegradeReply, RegradeRequest
 from lms_desktop.school.paper.placements import SCANNED_PAGE, SCRIPT
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.records import with_removed_sql
+from lms_desktop.school.records import linked_blob_sizes, with_removed_sql
 from lms_desktop.school.schema import Database
 from lms_desktop.school.submissions.submission_status import HELD_SQL
+from lms_desktop.school.submissions.submissions import encrypted_blob_sizes
 from lms_desktop.school.workspaces.workspaces import WorkspaceCheckpoint
 from lms_desktop.school.year_archives import archive_year_sql
 from lms_desktop.school.years import course_finished_sql, last_year_sql
@@ -191,3 +192,20 @@ def get_course_space(db: Database, course: int) -> list[CourseSpaceRow]:
         ) GROUP BY is_freed"""
     sizes = dict(db.execute(sql, {"course": course}).fetchall())
     return [CourseSpaceRow(sizes.get(False, 0), sizes.get(True, 0))]
+
+
+class StoredFileRow(Row):
+    """The manifest hash of a file."""
+
+    manifest: bytes
+
+
+@query
+def list_stored_files(db: Database) -> list[StoredFileRow]:
+    """Return every file that storage nodes must store, whatever its course."""
+    manifests = {
+        *material_manifests(db),
+        *(manifest for manifest, _position, _size in encrypted_blob_sizes(db, 0)),
+        *(manifest for linked, _position, _size in linked_blob_sizes(db, 0) for manifest in linked),
+    }
+    return list(map(StoredFileRow, sorted(manifests)))

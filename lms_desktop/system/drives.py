@@ -3,13 +3,14 @@
 import os
 import sys
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import psutil
 
 DESKTOP_MOUNT_FOLDERS: Final = (Path("/media"), Path("/run/media"), Path("/Volumes"))
 """Where udisks and macOS mount the drives that a user plugs in."""
 MEMORY_FILE_SYSTEMS: Final = frozenset({"tmpfs", "devtmpfs", "ramfs"})
+SYSFS: Final = Path("/sys")
 SIMULATED_DRIVES_VARIABLE: Final = "LMS_DESKTOP_SIMULATED_DRIVES"
 """For tests, which cannot mount drives: paths that start with its value are never taken to be in memory."""
 
@@ -37,21 +38,22 @@ def is_on_own_disk(folder: Path, data_dir: Path) -> bool:
     Raises:
         OSError: The folder does not exist.
     """
-    return external_disk(folder, data_dir) is None
+    return not external_disks(folder, data_dir)
 
 
-def external_disk(folder: Path, data_dir: Path) -> str | None:
-    """Identify the disk that holds `folder` while it stays plugged in. Return None for the computer's own.
+def external_disks(folder: Path, data_dir: Path) -> frozenset[str]:
+    """Identify the physical disks that hold `folder`, while they stay plugged in.
 
-    Memory counts as the computer's own disk.
-    Only on Linux are the partitions of one disk recognised as the same disk.
+    The result is empty if the folder is in memory, or if one of them is the computer's own disk.
 
     Raises:
         OSError: The folder does not exist.
     """
-    disk = _disk_of(folder.stat().st_dev)
-    is_own = disk in map(_disk_of, _own_devices(data_dir)) or is_in_memory(folder)
-    return None if is_own else disk
+    disks = _disks_of(folder)
+    own_folders = (data_dir, Path(data_dir.absolute().anchor), Path.home())
+    own_disks = (_disks_of(path) for path in own_folders if os.access(path, os.F_OK))
+    is_own = any(disks & each for each in own_disks) or is_in_memory(folder)
+    return frozenset() if is_own else disks
 
 
 def is_in_memory(folder: Path) -> bool:
@@ -60,27 +62,52 @@ def is_in_memory(folder: Path) -> bool:
     simulated = os.environ.get(SIMULATED_DRIVES_VARIABLE)
     if simulated and str(path).startswith(simulated):
         return False
-    mounts = [each for each in psutil.disk_partitions(all=True) if path.is_relative_to(each.mountpoint)]
-    if not mounts:
-        return False
-    mount = max(
-        reversed(mounts), key=lambda each: len(each.mountpoint)
-    )  # A later mount hides an earlier one.
-    return (
+    mount = _find_mount(path)
+    return mount is not None and (
         mount.fstype in MEMORY_FILE_SYSTEMS
         or mount.device.startswith(("/dev/zram", "/dev/ram"))
         or "ramdisk" in mount.opts.split(",")
     )
 
 
-def _own_devices(data_dir: Path) -> set[int]:
-    own_folders = (data_dir, Path(data_dir.absolute().anchor), Path.home())
-    return {path.stat().st_dev for path in own_folders if os.access(path, os.F_OK)}
+def _find_mount(path: Path) -> Any:
+    """Return psutil's description of the file system that holds a resolved path, or None."""
+    mounts = [each for each in psutil.disk_partitions(all=True) if path.is_relative_to(each.mountpoint)]
+    # A later mount hides an earlier one.
+    return max(reversed(mounts), key=lambda each: len(each.mountpoint), default=None)
 
 
-def _disk_of(device: int) -> str:
-    if sys.platform == "linux":
-        block_device = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}")
+def _disks_of(folder: Path) -> frozenset[str]:
+    """Return a folder's disks. A file system without one, such as a network share, stands for itself."""
+    device = folder.stat().st_dev
+    disks: set[str] = set()
+    if sys.platform == "win32":
+        from lms_desktop.system.windows.disks import list_disk_numbers
+
+        disks = {f"disk {number}" for number in list_disk_numbers(folder)}
+    elif sys.platform == "linux":
+        disks = _linux_disks(folder, device)
+    return frozenset(disks or {str(device)})
+
+
+if sys.platform == "linux":
+
+    def _linux_disks(folder: Path, device: int) -> set[str]:
+        block_device = SYSFS / "dev" / "block" / f"{os.major(device)}:{os.minor(device)}"
+        if not block_device.exists() and (mount := _find_mount(folder.resolve())):
+            if not mount.device.startswith("/dev/"):
+                return set()
+            # Btrfs makes up a device number for each subvolume.
+            block_device = SYSFS / "class" / "block" / Path(mount.device).resolve().name
+        return _disks_below(block_device) if block_device.exists() else set()
+
+    def _disks_below(block_device: Path) -> set[str]:
+        """Follow partitions and the layers of LVM, LUKS and RAID down to whole disks.
+
+        A device's folder `slaves` links to the devices that it is built on.
+        """
+        block_device = block_device.resolve()
         if (block_device / "partition").exists():
-            return block_device.resolve().parent.name
-    return str(device)
+            return _disks_below(block_device.parent)
+        lower = [disk for each in block_device.glob("slaves/*") for disk in _disks_below(each)]
+        return set(lower or [block_device.name])

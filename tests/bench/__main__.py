@@ -25,6 +25,7 @@ MODULES = {
     "attention": "classroom.attention",
     "autograde": "classroom.autograde",
     "checking": "tutor.checking",
+    "checks": "cluster.checks",
     "citations": "tutor.citations",
     "cluster": "cluster.cluster",
     "computers_off": "cluster.computers_off",

@@ -29,7 +29,7 @@ NEVER_ASKED = """
     TermsSave ThreadCreate ThreadPost ThreadResolve TokenRevoke TopicKeyCreate TopicKeyShare TopicMute
     TopicPost TopicPostApprove TopicPostEdit TopicPostHide TopicPostReport TopicPostShare TopicRepliesSeen
     TopicReportDismiss TopicReveal TutorConfigure TutorExchange UnsentWorkReport Void WaitCancel
-    WaitWitness WrappedKeysSet YearFilesAttach
+    WaitWitness WrappedKeysSet YearArchiveVerify YearFilesAttach
 """
 """These are routine, are not signed by a user, or have a form that takes the passphrase."""
 

@@ -42,6 +42,7 @@ class Settings(msgspec.Struct, omit_defaults=True):
             folder, with the trace point, the number of hits to skip, comma-separated process IDs and a signal
             name. The file is deleted before the first signal is sent.
         tutor_worker: Start the tutor's worker when it is needed, for example to index a new material.
+        check_at_once: Run the recurring checks that are due without the usual delays.
     """
 
     ahead_ms: int = 0
@@ -55,6 +56,7 @@ class Settings(msgspec.Struct, omit_defaults=True):
     refuse_connections: bool = False
     inject_faults: bool = False
     tutor_worker: bool = True
+    check_at_once: bool = False
 
 
 def node_command(**settings: Any) -> tuple[str, ...]:
@@ -119,6 +121,9 @@ def main(settings: Settings, arguments: list[str]) -> int:
         options = replace(options, timeouts=timeouts)
     if settings.large_snapshot_bytes:
         timeouts = replace(options.timeouts, large_snapshot_bytes=settings.large_snapshot_bytes)
+        options = replace(options, timeouts=timeouts)
+    if settings.check_at_once:
+        timeouts = replace(options.timeouts, check_delay_s=0, check_poll_s=0.2, blob_retry_interval_s=0.5)
         options = replace(options, timeouts=timeouts)
     if settings.fake_hardware:
         name = arguments[arguments.index("--name") + 1]

@@ -168,7 +168,7 @@ from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.school.submissions.submissions import Submission, SubmissionAccept, SubmissionWithdraw
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorExchange, TutorMode
 from lms_desktop.school.waits import WaitCancel, WaitWitness, list_waits
-from lms_desktop.school.year_archives import YearFilesAttach, YearFilesFree
+from lms_desktop.school.year_archives import YearArchiveVerify, YearFilesAttach, YearFilesFree
 from lms_desktop.school.years import SchoolYear
 from lms_desktop.trust.keyring import RecoveryKey
 from tests.school.discussions.debate import Debate
@@ -251,6 +251,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     WaitCancel: ("administrator",),
     TermReopen: ("administrator",),
     YearFilesFree: ("administrator",),
+    YearArchiveVerify: ("administrator",),
     YearFilesAttach: ("administrator",),
     YearFinish: ("administrator",),
     CourseSetYears: STAFF_AND_ADMINISTRATOR,
@@ -513,6 +514,7 @@ def _build_scenario() -> Scenario:
         WaitCancel(wait.wait),
         TermReopen(9),
         YearFilesAttach(3, (bytes(12),)),
+        YearArchiveVerify(3),
         CourseSetYears(course, (1,)),
         CohortLink(course, cohort, True),
         CourseEnrol(course, (classroom.outsider,)),

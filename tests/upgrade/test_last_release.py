@@ -17,6 +17,8 @@ from lms_desktop import __version__
 from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.machines.file_verification import UnverifiedFilesError, require_files_elsewhere
+from lms_desktop.client.machines.machines import MachinesOverview, load_overview, remove_machine
 from lms_desktop.client.machines.updates import load_update_progress, upgrade_rules_version
 from lms_desktop.client.quizzes.collecting import load_attempt_histories
 from lms_desktop.client.quizzes.publishing import load_quiz
@@ -32,6 +34,7 @@ from lms_desktop.wire import RULES_VERSION
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
+from tests.support.machines.damage import delete_chunks, read_chunks, submit_large_file, zero_chunks
 from tests.support.machines.guest_machines import wipe
 from tests.support.polling import eventually
 from tests.support.quizzes.exam_attempts import texts
@@ -428,3 +431,37 @@ async def test_gpu_host_answers_computers_of_the_other_release(old_school: OldSc
         await update(waiting)
         await lesson.wait_for_new_rules()
         assert await new.ask_tutor(lesson.login("yusuf", waiting), room.course, host.name, question)
+
+
+@async_test
+async def test_old_storage_computer_verifies_its_files_before_another_is_removed(
+    old_school: OldSchool, tmp_path: Path
+) -> None:
+    async with start_lesson(old_school, tmp_path) as lesson:
+        room = lesson.room
+        updated, waiting, leaving = room.school.nodes
+        await update(updated)
+        await wait_until_in_step(room.school.nodes)
+        room.students.append(await sign_in(room.school, "mia"))
+        await submit_large_file(room)
+        intact = read_chunks(waiting)
+
+        async def load_when_copied() -> MachinesOverview | None:
+            overview = await load_overview(room.admin, include_tutors=False)
+            return overview if all(row.has_all_files for row in overview.members) else None
+
+        overview = await eventually(load_when_copied)
+        (target,) = (row for row in overview.members if row.name == leaving.name)
+        await asyncio.to_thread(leaving.stop)
+        await find_leader((updated, waiting))
+        await wait_until_in_step((updated, waiting))
+        delete_chunks(updated)
+        zero_chunks(waiting)
+        with pytest.raises(UnverifiedFilesError, match="missing or damaged"):
+            await require_files_elsewhere(room.admin, overview, [target], lambda _done, _total: None)
+
+        await leaving.restart()
+        await eventually(lambda: read_chunks(waiting) == intact)
+        await require_files_elsewhere(room.admin, overview, [target], lambda _done, _total: None)
+        await remove_machine(room.admin, machine=target.machine)
+        await lesson.do_exercise(lesson.new, updated, lesson.old, waiting)

@@ -10,6 +10,7 @@ from lms_desktop.cli import verify
 from lms_desktop.client.audit.erasure import erase
 from lms_desktop.client.audit.rejections import load_author_notices, load_staff_notices
 from lms_desktop.client.courses.extensions import close_assignment
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.machines.machines import remove_machine
 from lms_desktop.client.people import people
 from lms_desktop.school.submissions.submissions import (
@@ -52,7 +53,10 @@ async def test_lost_work_is_submitted_anew_if_its_gateway_was_removed(lab: Class
     async with paired_phone(lab) as phone:
         new, folder = lab.school.nodes[1], lab.school.folder
         arrival, admin = await strand_work(phone)
-        await remove_machine(admin, machine=ArrivalProof.parse(arrival.proof).gateway)
+        old_gateway = ArrivalProof.parse(arrival.proof).gateway
+        with pytest.raises(InvalidInputError, match="received from home may still be on its way"):
+            await remove_machine(admin, machine=old_gateway)
+        await remove_machine(admin, machine=old_gateway, is_forced=True)
         with GatewayProcess(new.data, sample_site(folder)) as gateway:
             async with connect_home(admin, gateway.url, folder) as phone.home, phone.tab() as app:
                 assert await phone.submitted() == [[ESSAY, SCAN]]

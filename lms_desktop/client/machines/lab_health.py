@@ -49,6 +49,7 @@ class LabArea(StrEnum):
     FILES = "files"
     SNAPSHOTS = "snapshots_large"
     BACKUP = "backup"
+    YEAR_ARCHIVE = "year_archive"
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,11 +84,13 @@ class LabBackups:
 
     Attributes:
         are_required: Never having set them up is an error, not just a reminder for a new school.
+        unverified_years: The names of the years whose archives have not been verified for a year.
     """
 
     state: BackupState
     now_ms: int
     are_required: bool = False
+    unverified_years: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -412,6 +415,13 @@ def _assess_disks(lab: Lab) -> list[Finding]:
             _("Use “Repair the school” there."),
         ),
     ]
+    if not any(active.alarm is Alarm.TABLES_DIFFER for active in lab.alarms):
+        findings += _error_about(
+            [row for row in computers if Alarm.TABLES_DIFFER in row.alarms],
+            LabArea.DIVERGENCE,
+            _("The database on {names} differs from the school's history, so it may show wrong data."),
+            _("Leave it on. It repairs itself once no exam is running and the storage computers are on."),
+        )
     alarm = Alarm.SNAPSHOTS_LARGE
     if any(alarm in row.alarms for row in computers):
         findings.append(Finding(LabArea.SNAPSHOTS, Health.NOTE, _(alarm.message), _(alarm.remedy)))
@@ -440,7 +450,19 @@ def assess_backups(backups: LabBackups) -> list[Finding]:
         )
         advice = _("Back up on a storage computer that has the files, or ask their authors for copies.")
         findings.append(Finding(LabArea.BACKUP, Health.NOTE, text.format(n=missing), advice))
+    if backups.unverified_years:
+        findings.append(assess_year_archives(backups.unverified_years))
     return findings
+
+
+def assess_year_archives(unverified_years: Sequence[str]) -> Finding:
+    """Return the warning about the archives of these years, which have not been verified for a year."""
+    text = _("These year archives have not been verified for a year: {years}.")
+    advice = _(
+        "Their drives have the only copies of those files. Plug in both at a storage computer, and choose "
+        "“Archive files” for the year on the Computers page."
+    )
+    return Finding(LabArea.YEAR_ARCHIVE, Health.NOTE, text.format(years=", ".join(unverified_years)), advice)
 
 
 def _assess_latest_backup(backups: LabBackups) -> Finding:

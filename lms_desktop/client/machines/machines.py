@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -63,6 +63,8 @@ from lms_desktop.school.machines.machines import (
 )
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.schema import Command
+from lms_desktop.school.submissions.arrivals import list_trusted_gateways
+from lms_desktop.school.year_archives import list_unverified_archives
 from lms_desktop.trust.keyring import derive_join_keys, generate_join_token
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.receipts import is_durably_replicated
@@ -91,6 +93,7 @@ class MachinesOverview:
         guest_warning: Non-empty if a guest token is about to expire or has just expired.
         replaced: Members whose computer has since joined again, because it lost its data folder.
         gateway: The ID of the gateway's machine, or None while home access is off.
+        trusted_gateways: Why not to remove each machine whose arrival proofs still count, by its ID.
     """
 
     machines: tuple[MachineInfo, ...]
@@ -103,6 +106,7 @@ class MachinesOverview:
     guest_warning: str = ""
     gateway: int | None = None
     replaced: tuple[MachineIdentityRow, ...] = ()
+    trusted_gateways: Mapping[int, str] = field(default_factory=dict)
 
     @property
     def old_entries(self) -> tuple[MachineIdentityRow, ...]:
@@ -164,7 +168,7 @@ class MachinesOverview:
     def loss_warnings(self, leaving: Sequence[MachineInfo]) -> list[str]:
         """Return the roles that end when these machines are removed, and any work that old entries lost.
 
-        Unsynced work is known only while a computer that heard the old entry's last report keeps running.
+        Unsynced work is known only if a storage node heard the old entry's last report.
         """
         old = [row for row in leaving if self.is_old_entry(row)]
         successors = [row for row in self.members if not self.is_old_entry(row) and row not in leaving]
@@ -193,10 +197,13 @@ class MachinesOverview:
             warnings.append(self.gateway_warning(row))
         return [warning for warning in warnings if warning]
 
+    def may_hold_files(self, machine: MachineInfo) -> bool:
+        """Return whether a machine is a storage node that still has its data."""
+        return (machine.storage_node or machine.role in VOTER_ROLES) and not self.is_old_entry(machine)
+
     def files_warning(self, machine: MachineInfo) -> str:
         """Return a warning against removing a machine while no other is known to have its files, or ""."""
-        is_storage = machine.storage_node or machine.role in VOTER_ROLES
-        if not is_storage or _has_all_files_without(self, machine):
+        if not self.may_hold_files(machine) or _has_all_files_without(self, machine):
             return ""
         return _(
             "{name} may have the only copy of some files. Keep it on until another storage computer has "
@@ -226,6 +233,13 @@ async def load_overview(session: Session, *, include_tutors: bool = True) -> Mac
             tutors = await session.link.call(ListTutors(), timeout_s=TUTOR_STATE_TIMEOUT_S)
     members = [row for row in await session.query(list_machines) if row.active]
     (access,) = await session.query(get_access_settings)
+    now = await session.now_ms()
+    names = {row.machine: row.name for row in machines}
+    gateways = {
+        row.machine: _format_proof_warning(names[row.machine], row.until, school.zone)
+        for row in await session.query(list_trusted_gateways, now)
+        if row.machine in names
+    }
     return MachinesOverview(
         machines,
         response.rejected,
@@ -234,10 +248,23 @@ async def load_overview(session: Session, *, include_tutors: bool = True) -> Mac
         (await get_clock_notice(session.link, status)).message,
         await load_update_progress(session),
         tuple(row for row in members if row.storage_node and not row.storage_confirmed and len(members) > 1),
-        format_guest_warning(await session.query(list_tokens), await session.now_ms(), school.zone),
+        format_guest_warning(await session.query(list_tokens), now, school.zone),
         access.machine if access.gateway_enabled else None,
         tuple(await session.query(list_replaced_machines)),
+        gateways,
     )
+
+
+def _format_proof_warning(name: str, until: int | None, zone: str) -> str:
+    if until is None:
+        return _(
+            "Work that {name} received from home may still be on its way, and would count as late or be "
+            "rejected. Choose another gateway or turn home access off, and remove it a week later."
+        ).format(name=name)
+    return _(
+        "Work that {name} received from home may still be on its way, and would count as late or be "
+        "rejected. Remove it after {time}."
+    ).format(name=name, time=format_time_with_zone(until, zone))
 
 
 async def load_lab(session: Session) -> Lab:
@@ -251,9 +278,15 @@ async def load_lab_backups(link: Link) -> LabBackups | None:
     try:
         state = await link.call(GetBackupState())
         access = await link.query(get_access_settings)
+        archives = await link.query(list_unverified_archives, now_ms())
     except NodeRequestError:
         return None
-    return LabBackups(state, now_ms(), are_required=any(row.gateway_enabled for row in access))
+    return LabBackups(
+        state,
+        now_ms(),
+        are_required=any(row.gateway_enabled for row in access),
+        unverified_years=tuple(row.name for row in archives),
+    )
 
 
 async def find_awaited_storage_node(session: Session) -> str:
@@ -488,15 +521,28 @@ def require_removable(overview: MachinesOverview, machines: Sequence[MachineInfo
         )
 
 
-async def remove_machine(session: Session, *, machine: int) -> WriteResult:
+def require_expired_proofs(overview: MachinesOverview, machine_id: int) -> None:
+    """Raise `InvalidInputError` if removing a machine would void the arrival proofs that it has signed."""
+    if warning := overview.trusted_gateways.get(machine_id):
+        raise InvalidInputError(warning)
+
+
+async def remove_machine(session: Session, *, machine: int, is_forced: bool = False) -> WriteResult:
     """Remove a machine from the cluster permanently. It can only return by joining again.
 
+    Call `require_files_elsewhere` first.
+
+    Args:
+        is_forced: Remove even a recent gateway. A stolen one could otherwise backdate work.
+
     Raises:
-        ClientError: See `require_removable`.
+        ClientError: See `require_removable` and `require_expired_proofs`.
         CommandRejectedError: The cluster rejected the command.
     """
     overview = await load_overview(session, include_tutors=False)
     require_removable(overview, [row for row in overview.machines if row.machine == machine])
+    if not is_forced:
+        require_expired_proofs(overview, machine)
     return await session.send(MachineUpdate(machine, None, None, None, True), label=_("Computer removed"))
 
 

@@ -132,6 +132,7 @@ class RepairSummary:
     needs_administrator: bool = False
     kit_public: bytes = b""
     administrator: int | None = None
+    archived_years: tuple[str, ...] = ()
 
     @property
     def closures(self) -> list[Closure]:

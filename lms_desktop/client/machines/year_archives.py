@@ -37,6 +37,7 @@ from lms_desktop.i18n import _, format_integer
 from lms_desktop.protocol.local import ListMachines, ListOutbox, PutChunk, PutManifest
 from lms_desktop.school.year_archives import (
     MAX_FILES_PER_COMMAND,
+    YearArchiveVerify,
     YearFilesAttach,
     YearFilesFree,
     file_fingerprint,
@@ -192,6 +193,21 @@ async def write_year_archive(
     )
 
 
+def can_record_verification(session: Session, copies: VerifiedCopies) -> bool:
+    """Return whether both drives have the whole archive, and the school's version can record that."""
+    return not copies.lacking and session.supports(YearArchiveVerify(copies.year))
+
+
+async def record_verification(session: Session, copies: VerifiedCopies) -> None:
+    """Tell the school that the archive is intact, which ends the reminder for a year.
+
+    Raises:
+        CommandRejectedError: The user is no longer an administrator.
+    """
+    if can_record_verification(session, copies):
+        await session.send(YearArchiveVerify(copies.year), label=_("Year archive"))
+
+
 async def free_year_files(session: Session, copies: VerifiedCopies) -> int:
     """Start the waiting period for the verified files that are still archivable, and return their number.
 
@@ -203,6 +219,7 @@ async def free_year_files(session: Session, copies: VerifiedCopies) -> int:
     """
     files = copies.files.intersection((await list_year_files(session, copies.year)).archivable)
     await _send_files(session, YearFilesFree, copies.year, files)
+    await record_verification(session, copies)
     return len(files)
 
 
@@ -298,17 +315,19 @@ async def _prepare_copies(session: Session, year: SchoolYear, copies: Sequence[A
 
 async def _require_separate_drives(session: Session, copies: Sequence[ArchiveCopy]) -> None:
     assert isinstance(session.link, NodeClient)  # Staff cannot sign in through a gateway.
-    disks = set()
+    used: set[str] = set()
     for copy in copies:
-        disk = await _on_drive(copy, drives.external_disk, copy.folder, session.link.data_dir)
-        if disk is None:
+        disks = await _on_drive(copy, drives.external_disks, copy.folder, session.link.data_dir)
+        if not disks:
             raise InvalidFileError(
                 _("This folder is on the computer's own disk, or in its memory."),
                 location=str(copy.folder),
                 hint=_("Plug in a drive and choose it."),
             )
-        disks.add(disk)
-    if not len(disks) == len(copies) == REQUIRED_COPIES:
+        if disks & used:
+            raise _same_drive_error()
+        used |= disks
+    if len(copies) != REQUIRED_COPIES:
         raise _same_drive_error()
 
 

@@ -52,6 +52,7 @@ class BlobCache:
         is_disk_low: Less than `LOW_DISK_BYTES` are free.
         skipped_count: The files that the latest `wanted` left out for lack of space.
         on_evicted: Notified after chunks were deleted.
+        on_damaged: Is given the blobs that a peer asked this storage node to verify, and that failed.
     """
 
     def __init__(
@@ -73,6 +74,7 @@ class BlobCache:
         self.is_disk_low = False
         self.skipped_count = 0
         self.on_evicted = Listeners()
+        self.on_damaged = Listeners()
         self._measure()
         transport.on_request(VerifyBlob, self._verify)
 
@@ -214,5 +216,9 @@ class BlobCache:
             return manifest is not None and not self._store.damaged_chunks(manifest)
 
         async with self._verifying:
-            is_trusted = self._policy.is_storage_node() and self._policy.is_settled()
-            return is_trusted and await asyncio.to_thread(is_intact)
+            if not (self._policy.is_storage_node() and self._policy.is_settled()):
+                return False
+            if await asyncio.to_thread(is_intact):
+                return True
+        self.on_damaged.notify([request.manifest])
+        return False

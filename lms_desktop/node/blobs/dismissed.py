@@ -25,9 +25,9 @@ class DismissedFiles:
         with suppress(OSError, ValueError):
             self._hashes = set(map(bytes.fromhex, filesystem.read(self._path).decode("ascii").split()))
 
-    def count_others(self, missing: Set[bytes]) -> int:
-        """Return how many of the missing files have not been dismissed."""
-        return len(missing - self._hashes)
+    def others(self, missing: Set[bytes]) -> Set[bytes]:
+        """Return those of the missing files that have not been dismissed."""
+        return missing - self._hashes
 
     async def dismiss(self, missing: Set[bytes]) -> None:
         """Replace the set with the files that are missing now. Raises `NodeError` if it cannot be saved."""

@@ -86,6 +86,8 @@ class BlobReconciler:
         referenced: Returns every manifest that the ledger or outbox references, or None while the ledger is
             catching up. These are never deleted.
         sources: Returns the machines to download from.
+        autosaved: Returns the blobs of the stored autosaves, or None if that is not known yet. They arrive
+            with their autosaves, and are downloaded here only after `report_lost`.
     """
 
     def __init__(
@@ -95,6 +97,7 @@ class BlobReconciler:
         required: Callable[[int], RequiredBlobs],
         referenced: Callable[[], Collection[bytes] | None],
         sources: PeerSupplier,
+        autosaved: Callable[[], set[bytes] | None] = set,
     ) -> None:
         self._store = store
         self._swarm = swarm
@@ -102,6 +105,8 @@ class BlobReconciler:
         self._required = required
         self._referenced = referenced
         self._sources = sources
+        self._autosaved = autosaved
+        self._lost_autosaves: set[bytes] = set()
         self._complete: set[bytes] = set()
         self._missing: dict[bytes, _MissingBlob] = {}
         self._materials: dict[bytes, None] = {}
@@ -151,6 +156,22 @@ class BlobReconciler:
             self._missing[digest].is_looked_up = False
             self.wake()
 
+    def autosaved_blobs(self) -> set[bytes]:
+        """Return the manifest hashes of the blobs that the stored autosaves refer to."""
+        return self._autosaved() or set()
+
+    def tracked_blobs(self) -> set[bytes]:
+        """Return the manifest hashes of all blobs that this machine should have."""
+        return self._complete.union(self._missing, self.autosaved_blobs())
+
+    def report_lost(self, digests: Collection[bytes]) -> None:
+        """Download these blobs again, as far as they are needed. A check found them incomplete or damaged."""
+        self._lost_autosaves |= self.autosaved_blobs().intersection(digests)
+        if not self._complete.isdisjoint(digests):
+            self._loss_count = -1  # The next scan looks up every blob, because others may have gone too.
+        self._scanned_at = (-1, 0)
+        self.wake()
+
     @property
     def missing_count(self) -> int:
         """The number of required blobs that are not known to be stored completely."""
@@ -175,7 +196,9 @@ class BlobReconciler:
         if self._must_rescan or self._store.loss_count != self._loss_count:
             self._restart_scan()
         required = self._required(self._scanned_index)
-        self._replace_materials(required.materials)
+        if self._lost_autosaves:
+            self._lost_autosaves &= self.autosaved_blobs() - self._complete
+        self._replace_materials(chain(required.materials, self._lost_autosaves))
         for digest, index in required.submissions:
             self._scanned_index = index
             if digest not in self._complete:

@@ -13,7 +13,8 @@ import asyncio
 import json
 import logging
 import time
-from collections.abc import Collection, Sequence
+from collections.abc import AsyncIterator, Collection, Sequence
+from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any, Final
 
@@ -101,6 +102,20 @@ class RebuildCoordinator:
         except BaseException:
             self._leaving.release()
             raise
+
+    @asynccontextmanager
+    async def turn(self) -> AsyncIterator[bool]:
+        """Yield whether this node may go offline to rebuild its tables. No other voter may until this ends.
+
+        A voter needs every other voter to stay. One that is rebuilding does not answer.
+        """
+        if self._leaving.locked():
+            yield False
+            return
+        async with self._leaving:
+            host = self._host
+            others = set(host.raft.voters) - {host.machine} if host.is_voter else ()
+            yield all(await asyncio.gather(*map(self._stays_voter, others)))
 
     async def _require_majority(self) -> None:
         """Poll the voters until a majority will stay. Raises `RequestRejectedError` if none will."""

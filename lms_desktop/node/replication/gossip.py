@@ -346,9 +346,16 @@ class Gossip:
 
 
 class PeerObserver:
-    """Shares this node's view of its peers on request, since non-voters hear only from voters."""
+    """Shares this node's view of its peers on request, since non-voters hear only from voters.
 
-    def __init__(self, transport: PeerTransport, gossip: Gossip, clock: Clock) -> None:
+    Args:
+        last_unsynced: Returns what a machine reported before this boot.
+    """
+
+    def __init__(
+        self, transport: PeerTransport, gossip: Gossip, clock: Clock, last_unsynced: Callable[[int], int]
+    ) -> None:
+        self._last_unsynced = last_unsynced
         self._transport = transport
         self._gossip = gossip
         self._clock = clock
@@ -361,20 +368,20 @@ class PeerObserver:
     def merge(self, remote: Sequence[PeerObservation]) -> dict[int, PeerObservation]:
         """Combine local observations with another node's, by machine ID.
 
-        Recent local ones take precedence, then `remote` ones, then stale local ones.
+        Recent local ones take precedence, then `remote` ones, then stale local ones, and then the
+        unsynced counts that either node remembers from an earlier boot.
         """
-        local = {
-            observation.machine: observation
-            for observation in self.local_observations()
-            if observation.version
-        }
+        observations = self.local_observations()
+        local = {observation.machine: observation for observation in observations if observation.version}
+        remembered = {each.machine: each for each in (*remote, *observations) if each.unsynced}
         fresh = {
             machine: observation
             for machine, observation in local.items()
             if self._gossip.has_recent_report(machine)
         }
         return (
-            local
+            remembered
+            | local
             | {
                 observation.machine: observation
                 for observation in remote
@@ -396,7 +403,7 @@ class PeerObserver:
         silent_ms = None if seen_ms is None else max(0, self._clock.utc_ms() - seen_ms)
         report = self._gossip.reports.get(machine)
         if report is None:
-            return PeerObservation(machine, silent_ms, 0, 0, "", 0, 0, False)
+            return PeerObservation(machine, silent_ms, 0, self._last_unsynced(machine), "", 0, 0, False)
         ahead_ms = report.status.utc_ms - report.received_ms
         diverged_at = self._gossip.suspects.get(machine, 0)
         applied = self._gossip.applied_index(machine)

@@ -579,6 +579,20 @@ def list_attempts(db: Database, assignment: int, student: int = 0) -> list[Attem
     return fetch_rows(AttemptRow, db.execute(sql, (assignment,)))
 
 
+def is_exam_running(db: Database, now_ms: int) -> bool:
+    """Return whether any student may still be taking a quiz that is timed or in exam mode.
+
+    An abandoned attempt stays open, so one without a time limit counts for six hours. Extra time is
+    encrypted, so a time limit is taken to be doubled.
+    """
+    sql = f"{_ATTEMPTS} WHERE t.submission IS NULL AND t.ended IS NULL AND t.started > ?"
+    for row in fetch_rows(AttemptRow, db.execute(sql, (now_ms - deadlines.DAY,))):
+        until = row.deadline(extra_percent=100) or row.started + 6 * deadlines.HOUR
+        if (row.quiz.minutes or row.quiz.exam_mode) and now_ms < until:
+            return True
+    return False
+
+
 @query
 def list_running_exams(db: Database, student: int) -> list[AttemptRow]:
     """Return a student's attempts in exam mode that are neither submitted nor ended."""

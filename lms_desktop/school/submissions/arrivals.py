@@ -56,6 +56,24 @@ def list_gateway_periods(db: Database, machine: int) -> list[GatewayPeriodRow]:
     return fetch_rows(GatewayPeriodRow, db.execute(sql, (machine,)))
 
 
+class TrustedGatewayRow(Row):
+    """A machine whose arrival proofs count until a time. That is None while it is the gateway."""
+
+    machine: int
+    until: int | None
+
+
+@query
+def list_trusted_gateways(db: Database, now: int) -> list[TrustedGatewayRow]:
+    """Return the members whose arrival proofs still count. Removing a machine ends that at once."""
+    rows = []
+    for (machine,) in db.execute("SELECT DISTINCT machine FROM school_gateway_periods").fetchall():
+        latest = list_gateway_periods(db, machine)[-1]
+        if latest.is_trusted(now):
+            rows.append(TrustedGatewayRow(machine, latest.until and latest.until + HANDOVER_MS))
+    return rows
+
+
 def is_gateway(db: Database, machine: int) -> bool:
     """Return whether a machine is the designated gateway now."""
     return any(period.active and period.until is None for period in list_gateway_periods(db, machine))

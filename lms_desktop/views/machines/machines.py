@@ -30,6 +30,7 @@ from lms_desktop.views.machines.machine_dialogs import (
     ProvisioningFilesDialog,
     RenameMachineDialog,
 )
+from lms_desktop.views.machines.removal_dialog import RemovalDialog
 from lms_desktop.views.machines.repair import RepairDialog
 from lms_desktop.views.machines.year_space import YearSpacePanel
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -208,6 +209,7 @@ class MachinesPage(Page):
             critical(self._alarm),
             critical(self._storage_warning),
             self.space.forecast,
+            self.space.unverified,
             self._divergence,
             self._repair_button,
             self._clock,
@@ -454,7 +456,7 @@ class MachinesPage(Page):
     def _confirm_storage_role(self, machine: MachineInfo) -> None:
         storage_node = not machine.storage_node
 
-        async def work() -> None:
+        async def work(_is_forced: bool = False) -> None:
             await api.set_storage_node(self.session, machine=machine.machine, storage_node=storage_node)
             self.refresh()
 
@@ -476,7 +478,20 @@ class MachinesPage(Page):
         )
         action = _("&Use for storage") if storage_node else _("&Stop using for storage")
         text = f"{self._gateway_warning(machine)} {text}".lstrip()
-        confirm(self, "machines.storage_node_ask", ConfirmPrompt(title, text, action), self.messages, work)
+        prompt = ConfirmPrompt(title, text, action)
+        if storage_node or self._overview is None:
+            confirm(self, "machines.storage_node_ask", prompt, self.messages, work)
+            return
+        RemovalDialog(
+            self,
+            self.context,
+            "machines.storage_node_ask",
+            prompt,
+            machine=machine,
+            overview=self._overview,
+            precheck=lambda current: api.require_storage_without(current, [machine]),
+            action=work,
+        ).open()
 
     def _confirm_gpu_host(self, machine: MachineInfo) -> None:
         enabled = not machine.gpu_host
@@ -505,8 +520,12 @@ class MachinesPage(Page):
         confirm(self, "machines.gpu_ask", ConfirmPrompt(title, text, action), self.messages, work)
 
     def _confirm_remove(self, machine: MachineInfo) -> None:
-        async def work() -> None:
-            await api.remove_machine(self.session, machine=machine.machine)
+        def precheck(current: api.MachinesOverview) -> None:
+            api.require_removable(current, [machine])
+            api.require_expired_proofs(current, machine.machine)
+
+        async def work(is_forced: bool) -> None:
+            await api.remove_machine(self.session, machine=machine.machine, is_forced=is_forced)
             self.refresh()
 
         text = _(
@@ -515,11 +534,16 @@ class MachinesPage(Page):
         overview = self._overview
         if overview is None:
             return
-        sentences = [*overview.loss_warnings([machine]), text]
+        sentences = [
+            *overview.loss_warnings([machine]),
+            overview.trusted_gateways.get(machine.machine, ""),
+            text,
+        ]
         if not overview.is_old_entry(machine):  # An old entry has no data left to wait for.
             sentences = [api.format_removal_warning(machine), overview.files_warning(machine), *sentences]
-        confirm(
+        RemovalDialog(
             self,
+            self.context,
             "machines.remove_ask",
             ConfirmPrompt(
                 _("Remove {name} from the school?").format(name=machine.name),
@@ -527,15 +551,21 @@ class MachinesPage(Page):
                 _("&Remove"),
                 danger=True,
             ),
-            self.messages,
-            work,
-        )
+            machine=machine,
+            overview=overview,
+            precheck=precheck,
+            action=work,
+        ).open()
 
     def _confirm_remove_old(self) -> None:
         overview = self._overview
         if overview is None:
             return
-        entries = [row for row in overview.members if overview.is_old_entry(row)]
+        old = [row for row in overview.members if overview.is_old_entry(row)]
+        entries = [row for row in old if row.machine not in overview.trusted_gateways]
+        if not entries and old:  # Its dialog says why a recent gateway has to wait.
+            self._confirm_remove(old[0])
+            return
 
         async def work() -> None:  # One task asks for the passphrase only once.
             for row in entries:

@@ -158,7 +158,11 @@ class ArchiveYearDialog(_DriveCopyDialog):
         tone = "warning" if copies.problems else "success"
         if not copies.files:
             verified = _("Both copies are verified. There are no more files to archive.")
-            return _CopyResult(" ".join(copies.problems) or verified, tone)
+            text = " ".join(copies.problems) or verified
+            if not api.can_record_verification(session, copies):
+                return _CopyResult(text, tone)
+            text += " " + _("Choose “Finish” to record this check.")
+            return _CopyResult(text, tone, _("&Finish"), partial(api.record_verification, session, copies))
         text = _(
             "About {size} is verified on both {first} and {second}. Once you free the space, all staff "
             "are told, and you have at least 30 days to cancel. After that, backups omit these files, and "

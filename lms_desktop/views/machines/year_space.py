@@ -5,11 +5,13 @@ from collections.abc import Sequence
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.formatting import format_size
+from lms_desktop.client.machines.lab_health import assess_year_archives
 from lms_desktop.client.machines.machines import load_free_space
 from lms_desktop.client.machines.year_space import YearSpace, format_space_forecast, load_year_space
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import MachineInfo
+from lms_desktop.school.year_archives import list_unverified_archives
 from lms_desktop.school.years import utc_day
 from lms_desktop.views.machines.year_archives import ArchiveYearDialog, AttachYearDialog
 from lms_desktop.views.screen.page import PageContext
@@ -19,13 +21,14 @@ from lms_desktop.views.widgets.tables import Column, Table
 
 
 class YearSpacePanel(QWidget):
-    """Shows the space of storage nodes and years. The page places `forecast` among its notices."""
+    """Shows the space of storage nodes and years. The page places the two banners among its notices."""
 
     def __init__(self, context: PageContext) -> None:
         super().__init__()
         self._context = context
         is_administrator = context.session.person.role == Role.ADMINISTRATOR
         self.forecast = Banner("", "warning")
+        self.unverified = Banner("", "warning")
         self._free_space = label("", "muted", wrap=True)
         self.table: Table[YearSpace] = Table(
             "machines.years",
@@ -65,6 +68,9 @@ class YearSpacePanel(QWidget):
         self.table.fit_to_rows(10)
         self.table.setVisible(bool(years))
         self._no_years.setVisible(not years)
+        overdue = await session.query(list_unverified_archives, await session.now_ms())
+        finding = assess_year_archives([row.name for row in overdue])
+        self.unverified.set_message(f"{finding.what} {finding.fix}" if overdue else "", "warning")
         by_machine = await load_free_space(session)
         free = [(row.name, by_machine[row.machine]) for row in machines if row.machine in by_machine]
         sizes = ", ".join(f"{name} ({format_size(size)})" for name, size in free)

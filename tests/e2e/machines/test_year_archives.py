@@ -13,12 +13,16 @@ from unittest.mock import patch
 import pytest
 
 from lms_desktop.backup import destination
+from lms_desktop.backup.folder import latest_backup
 from lms_desktop.cli import year as year_cli
+from lms_desktop.cli.backup_trial import run_trial
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.machines import machines as machines_api
+from lms_desktop.client.machines.lab_health import assess_backups
 from lms_desktop.client.machines.repair import RepairKeys
-from lms_desktop.client.machines.year_archives import free_year_files, write_year_archive
+from lms_desktop.client.machines.year_archives import free_year_files, record_verification, write_year_archive
 from lms_desktop.client.machines.year_space import load_year_space
 from lms_desktop.client.personal_data.export import export_student_data
 from lms_desktop.client.signin import signin
@@ -27,7 +31,12 @@ from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.gateway.errors import error_reply
 from lms_desktop.protocol.local import ListMachines
 from lms_desktop.school.courses.courses import CourseArchive
-from lms_desktop.school.year_archives import YearFilesAttach, file_fingerprint
+from lms_desktop.school.year_archives import (
+    VERIFY_INTERVAL_MS,
+    YearFilesAttach,
+    file_fingerprint,
+    list_unverified_archives,
+)
 from tests.e2e.lab import Classroom, has_blob, submit_file
 from tests.e2e.machines.finished_year import WORK, list_parts, read_work, teach_and_finish, wait_until_freed
 from tests.e2e.recovery_kit import read_recovery_key
@@ -266,3 +275,47 @@ async def test_a_repair_takes_lost_files_from_a_year_archive(classroom: Classroo
     assert len((await repair_school(only.link, keys)).missing_files) == len(year.versions)
     assert not (await repair_school(only.link, keys, two_drives(tmp_path)[0])).missing_files
     assert await read_work(classroom, year.versions[0]) == WORK
+
+
+@async_test
+async def test_the_test_of_a_backup_names_the_year_whose_files_it_lacks(classroom, stick, tmp_path):
+    year = await teach_and_finish(classroom, tmp_path)
+    key = read_recovery_key(classroom.school.folder / "recovery-kit.pdf")
+
+    async def summarize_new_backup():
+        await back_up(classroom.admin, stick)
+        return (
+            await asyncio.to_thread(run_trial, latest_backup(stick), key, None, lambda step: None)
+        ).summary
+
+    await archive_year(classroom.admin, year.id, tmp_path)
+    assert f"year archives' drives: {year.name}." in await summarize_new_backup()
+    await attach_year(classroom.admin, year.id, tmp_path)
+    assert year.name not in await summarize_new_backup()
+
+
+@async_test
+async def test_an_archive_is_a_warning_a_year_after_both_drives_were_last_read(classroom, tmp_path):
+    admin = classroom.admin
+    year = await teach_and_finish(classroom, tmp_path)
+    await archive_year(admin, year.id, tmp_path)
+    next_year = await admin.now_ms() + VERIFY_INTERVAL_MS + 1
+    assert not await admin.query(list_unverified_archives, next_year - 3_600_000)
+
+    async def warnings():
+        with patch.object(machines_api, "now_ms", lambda: next_year):
+            findings = assess_backups(await machines_api.load_lab_backups(admin.link))
+        return [row.what for row in findings if row.area == "year_archive"]
+
+    overdue = [f"These year archives have not been verified for a year: {year.name}."]
+    assert await warnings() == overdue
+    await asyncio.to_thread(wait_until_freed, classroom.school.nodes[0])
+    part = list_parts(tmp_path)[0]
+    intact = part.read_bytes()
+    part.write_bytes(bytes(len(intact)))
+    await record_verification(admin, await write_copies(admin, year.id, tmp_path))
+    assert await warnings() == overdue
+
+    part.write_bytes(intact)
+    await record_verification(admin, await write_copies(admin, year.id, tmp_path))
+    assert await warnings() == []

@@ -200,6 +200,7 @@ def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
         *("KitReplace", "KitConfirm", "CourseConfirmKit"),
         *("KitRegister", "KitSuspend", "AdministratorAppoint", "CourseRepairKeys"),
         *("YearFilesFree", "YearFilesAttach", "WaitCancel", "TermReopen", "DecisionUndo"),
+        "YearArchiveVerify",
         *("CohortSave", "CohortDelete", "CohortLink", "ClassTeachersClear"),
         *("ClassTeachersSet", "RecordsKeeperSet", "RosterCheck"),
         *("PersonSetRole", "PersonRename", "TokenAdd", "TokenRevoke", "GuestTokenAdd", "MachineJoin"),

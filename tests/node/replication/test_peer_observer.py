@@ -30,7 +30,7 @@ def leader(*, applied: int = 10, complete: int = 9, **ages_ms: int) -> PeerObser
     transport = SimpleNamespace(
         peers=reports, last_seen_ms=lambda machine: reports[machine].received_ms, on_request=lambda *_: None
     )
-    return PeerObserver(cast(Any, transport), gossip, cast(Any, clock))
+    return PeerObserver(cast(Any, transport), gossip, cast(Any, clock), lambda _machine: 0)
 
 
 def test_peer_that_lacks_a_submission_is_still_copying() -> None:

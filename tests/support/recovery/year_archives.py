@@ -17,7 +17,7 @@ def ignore_progress(step: str, done: int, total: int) -> None:
 
 def folders_as_drives() -> AbstractContextManager[object]:
     """Make this process take every folder for a drive of its own."""
-    return patch.object(drives, "external_disk", lambda folder, data_dir: str(folder))
+    return patch.object(drives, "external_disks", lambda folder, data_dir: frozenset([str(folder)]))
 
 
 def two_drives(folder: Path) -> list[Path]:

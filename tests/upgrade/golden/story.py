@@ -133,7 +133,12 @@ from lms_desktop.school.submissions.submissions import SubmissionRow, list_submi
 from lms_desktop.school.tutor.tutor import TutorExchange, TutorMode
 from lms_desktop.school.waits import WaitCancel, list_waits
 from lms_desktop.school.workspaces.workspaces import LoweredHand
-from lms_desktop.school.year_archives import FINGERPRINT_BYTES, YearFilesAttach, YearFilesFree
+from lms_desktop.school.year_archives import (
+    FINGERPRINT_BYTES,
+    YearArchiveVerify,
+    YearFilesAttach,
+    YearFilesFree,
+)
 from lms_desktop.trust.devices import DeviceKey
 from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.primitives import EncryptionKey, SigningKey, random_bytes
@@ -315,6 +320,7 @@ class Story:
         files = (b"a" * FINGERPRINT_BYTES, b"b" * FINGERPRINT_BYTES)
         await self.admin.send(YearFilesFree(last_year.id, files), label="")
         await pass_wait(self.admin)
+        await self.admin.send(YearArchiveVerify(last_year.id), label="")
         await self.admin.send(YearFilesAttach(last_year.id, files[:1]), label="")
         await self.admin.send(YearFilesFree(last_year.id, files[:1]), label="")
         (wait,) = await self.admin.query(list_waits)
