@@ -34,7 +34,14 @@ from lms_desktop.school.courses import (
     sections,  # noqa: F401
 )
 from lms_desktop.school.discussions import listing, moderation  # noqa: F401
-from lms_desktop.school.gradebook import calendar, grade_transfers, gradebook, own_gradebooks, terms  # noqa: F401
+from lms_desktop.school.gradebook import (  # noqa: F401
+    calendar,
+    grade_transfers,
+    gradebook,
+    later_grades,
+    own_gradebooks,
+    terms,
+)
 from lms_desktop.school.grading import (
     annotations,  # noqa: F401
     comment_bank,  # noqa: F401

@@ -87,16 +87,27 @@ class GradeItem:
 
         It is the day that staff entered, so changing the school's time zone moves no work to another term.
         """
-        if self.assignment is None or self.assignment.content.due == deadlines.NO_DUE_DATE:
+        if self.assignment is None:
             return None
-        return deadlines.to_local(self.assignment.content.due, self.assignment.content.zone).date()
+        return find_due_day(self.assignment.content.due, self.assignment.content.zone)
 
     def find_term(self, terms: Sequence[SchoolTerm]) -> SchoolTerm | None:
         """Return the item's term: the one that staff chose, or else the one in which the item is due."""
-        if self.rule.term is not None:
-            return next((term for term in terms if term.id == self.rule.term), None)
-        day = self.due_day
-        return next((term for term in terms if day and term.contains(day)), None)
+        return find_item_term(self.rule, self.due_day, terms)
+
+
+def find_due_day(due: int, zone: str) -> date | None:
+    """Return `GradeItem.due_day` for an assignment's due time and zone."""
+    return None if due == deadlines.NO_DUE_DATE else deadlines.to_local(due, zone).date()
+
+
+def find_item_term(
+    rule: GradeItemRule, due_day: date | None, terms: Sequence[SchoolTerm]
+) -> SchoolTerm | None:
+    """Return `GradeItem.find_term` for an item's rule and due day."""
+    if rule.term is not None:
+        return next((term for term in terms if term.id == rule.term), None)
+    return next((term for term in terms if due_day and term.contains(due_day)), None)
 
 
 class GradeMark(NamedTuple):

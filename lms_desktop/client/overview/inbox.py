@@ -27,6 +27,7 @@ from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.discussions.topics import describe_replies, group_replies
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
+from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook.replaced_versions import (
     ReplacedVersion,
     load_replaced_versions,
@@ -42,6 +43,7 @@ from lms_desktop.client.paper.own_scripts import describe_return, list_new_scrip
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers
 from lms_desktop.client.report_cards.checklist import list_classes_without_cards
 from lms_desktop.client.report_cards.corrected_cards import list_cards_to_sign_again
+from lms_desktop.client.report_cards.later_grades import load_later_grades
 from lms_desktop.client.report_cards.own_cards import list_new_cards
 from lms_desktop.client.rollover.course_setup import load_pending_copies
 from lms_desktop.client.session import Role, Session
@@ -57,6 +59,7 @@ from lms_desktop.school.discussions.listing import (
 )
 from lms_desktop.school.gradebook.grade_transfers import list_open_offers
 from lms_desktop.school.gradebook.gradebook import list_manual_conflicts
+from lms_desktop.school.gradebook.later_grades import LaterGradeRow
 from lms_desktop.school.grading.regrade_requests import list_open_regrade_requests
 from lms_desktop.school.outcomes import Changes, outcome_message
 from lms_desktop.school.paper.returned import UnreadScriptRow
@@ -81,6 +84,7 @@ from lms_desktop.school.submissions.submissions import (
     list_student_submissions,
     list_submissions_by_id,
 )
+from lms_desktop.school.year_archives import list_unverified_archives
 from lms_desktop.school.years import CURRENT_COURSES
 from lms_desktop.trust.latest_value import QUARANTINE_PREFIX
 
@@ -114,6 +118,8 @@ class InboxKind(StrEnum):
     MESSAGE = "message"
     REPORT_CARD = "report_card"
     CORRECTED_CARD = "corrected_card"
+    LATER_GRADE = "later_grade"
+    LATER_CLASS_GRADE = "later_class_grade"
     TERM_END = "term_end"
     REPLY = "reply"
     TOPIC_REPLY = "topic_reply"
@@ -153,6 +159,9 @@ class InboxKind(StrEnum):
             InboxKind.REJECTED_WORK,
             InboxKind.CONFLICT,
             InboxKind.GRADE_CONFLICT,
+            InboxKind.CORRECTED_CARD,
+            InboxKind.LATER_GRADE,
+            InboxKind.LATER_CLASS_GRADE,
             InboxKind.HELD,
             InboxKind.CLAIM,
             InboxKind.ALARM,
@@ -208,6 +217,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
             *await _topic_review_items(session),
             *await _transfer_items(session),
             *await _corrected_card_items(session),
+            *await _later_grade_items(session),
             *await _term_end_items(session),
             *await _copy_course_items(session),
             *await _late_submission_items(
@@ -463,6 +473,33 @@ async def _corrected_card_items(session: Session) -> list[InboxItem]:
         )
         for row in await list_cards_to_sign_again(session)
     ]
+
+
+async def _later_grade_items(session: Session) -> list[InboxItem]:
+    """Return an item per subject and term. A class teacher gets one for each of her classes that takes it."""
+    title = _("Grades in {course} changed after they were issued for {term}: {names}")
+    items = []
+    for later in await load_later_grades(session):
+        by_page: dict[int, list[LaterGradeRow]] = {}
+        for row in later.students:
+            by_page.setdefault(later.course_id if row.is_own else row.tutor_group, []).append(row)
+        for course_id, rows in by_page.items():
+            first = rows[0]
+            kind = InboxKind.LATER_GRADE if first.is_own else InboxKind.LATER_CLASS_GRADE
+            released = max(row.released for row in rows)
+            names = summarize_names([row.name for row in rows])
+            items.append(
+                InboxItem(
+                    kind,
+                    (kind, later.course_id, course_id, later.term.id, released),
+                    title.format(course=first.title, term=later.term.name, names=names),
+                    first.title if first.is_own else first.class_title,
+                    released,
+                    later.term.id,
+                    course_id,
+                )
+            )
+    return items
 
 
 async def _term_end_items(session: Session) -> list[InboxItem]:
@@ -886,6 +923,15 @@ async def _administrator_items(session: Session) -> list[InboxItem]:
             )
         )
     items += list_offline_items(cluster.members, time.time_ns() // 1_000_000)
+    items += [
+        InboxItem(
+            InboxKind.MACHINE,
+            (InboxKind.MACHINE, row.year, row.verified_at),
+            _("The year archive {year} has not been verified for a year").format(year=row.name),
+            _("Computers"),
+        )
+        for row in await session.query(list_unverified_archives, await session.now_ms())
+    ]
     try:
         state = await backup_api.get_backup_state(session)
     except NodeRequestError:  # The node runs another version, which the Computers page reports.

@@ -28,10 +28,12 @@ from lms_desktop.school.report_cards.term_reports import (
     ReportComment,
     TermCorrection,
     TermFigures,
+    TermReport,
 )
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
 from lms_desktop.school.rules import CommandContext, select_int
 from lms_desktop.school.schema import Database, Number, Numbers, Timestamp, length_range
+from lms_desktop.school.years import CURRENT_COURSES
 from lms_desktop.wire import Count, Record, encode
 
 MAX_SUBJECTS: Final = 100
@@ -259,7 +261,7 @@ def list_corrected_cards(db: Database, person: int) -> list[CorrectedCardRow]:
     """Return the current cards of an instructor's classes that are older than a correction of a grade.
 
     A card also shows its year's earlier terms, so their corrections count too. So does the withdrawal of
-    a correction that the card prints.
+    a correction that the card prints, and a grade of its own term that was issued again.
     """
     is_current = f"""{_LIVE} AND NOT EXISTS (
         SELECT 1 FROM school_records n WHERE n.course = d.course AND n.type = d.type AND n.assignment = 0
@@ -293,8 +295,23 @@ def list_corrected_cards(db: Database, person: int) -> list[CorrectedCardRow]:
         CROSS JOIN school_revisions r ON r.revision = c.revision
         CROSS JOIN school_people p ON p.person = d.student
         WHERE {is_current} ORDER BY d.position"""
+    reissued_sql = f"""
+        SELECT d.item, d.course, r.title, d.slot AS term, d.student, p.name, max(xi.timestamp) AS timestamp
+        FROM school_staff s
+        CROSS JOIN school_item_recipients k ON k.recipient = s.course
+        CROSS JOIN school_records x ON x.item = k.item AND x.type = '{TermReport.TYPE}'
+        CROSS JOIN school_records d ON d.course = s.course AND d.assignment = 0 AND d.student = x.student
+            AND d.slot = x.slot AND d.position < x.position
+        CROSS JOIN school_items ei ON ei.item = d.item
+        CROSS JOIN school_items xi ON xi.item = x.item
+        CROSS JOIN school_courses c ON c.course = d.course
+        CROSS JOIN school_revisions r ON r.revision = c.revision
+        CROSS JOIN school_people p ON p.person = d.student
+        WHERE s.person = :person AND s."group" = 0 AND {CURRENT_COURSES.sql("s.course")} AND {is_current}
+        GROUP BY d.item ORDER BY d.position"""
     arguments = {"type": ReportCard.TYPE, "correction": TermCorrection.TYPE, "person": person}
     rows = fetch_rows(CorrectedCardRow, db.execute(withdrawn_sql, arguments))
+    rows += fetch_rows(CorrectedCardRow, db.execute(reissued_sql, arguments))
     rows += fetch_rows(CorrectedCardRow, db.execute(sql, arguments))
     return list({row.item: row for row in rows}.values())
 

@@ -14,6 +14,7 @@ from lms_desktop.client.report_cards import issuing
 from lms_desktop.client.report_cards.card_table import report_mark
 from lms_desktop.client.report_cards.figures import load_report_terms
 from lms_desktop.client.report_cards.issuing import IssueState, TermLine, TermSheet
+from lms_desktop.client.report_cards.later_grades import load_later_grades
 from lms_desktop.client.report_cards.marks import convert_total
 from lms_desktop.client.report_cards.unresolved import UnresolvedWork
 from lms_desktop.client.report_cards.wording import (
@@ -143,6 +144,10 @@ class TermGradesPage(Page):
         self._progress = named(QProgressBar(), "term_grades.progress", _("Issued grades"))
         self._progress.setTextVisible(False)
         self._warnings = Banner("", "warning")
+        self._later = Banner("", "warning")
+        self._later_lines: list[TermLine] = []
+        keep = button(_("Keep as issued ..."), "term_grades.keep", on_click=self._confirm_keep)
+        self._later.add_below(hbox(keep, None))
         titles = vbox(label(_("Term grades"), "title"), self._subtitle, gap=2)
         self._coefficient = button(
             _("Coefficient ..."),
@@ -158,7 +163,8 @@ class TermGradesPage(Page):
         progress = hbox(self._summary, self._progress, gap=12, stretch=1)
         body = hbox(vbox(progress, self.table, stretch=1), self._build_side(), gap=16)
         content = wrap_layout(vbox(header, body, margins=(24, 12, 24, 8), stretch=1))
-        self._body = TermContent(self, ContentWithNotices(content, critical(self._warnings)))
+        notices = ContentWithNotices(content, critical(self._later), critical(self._warnings))
+        self._body = TermContent(self, notices)
         self.set_content(self._body)
         install_entry_keys(self, self.table, self._editor)
 
@@ -228,6 +234,40 @@ class TermGradesPage(Page):
         self._show_edits()
         if drafts is None:
             self._editor.save()  # Text that an earlier visit could not send.
+        await self._load_later_grades()
+
+    async def _load_later_grades(self) -> None:
+        students = {
+            row.student
+            for later in await load_later_grades(self.session, self._route.key)
+            for row in later.students
+            if later.term.id == self.sheet.term.id
+        }
+        self._later_lines = [line for line in self.sheet.lines if line.student in students]
+        if self.sheet.is_closed:
+            text = _(
+                "Grades were released after these term grades were issued: {names}. Correct or keep them."
+            )
+        else:
+            text = _(
+                "Grades were released after these term grades were issued: {names}. Issue them again, or "
+                "keep them."
+            )
+        names = summarize_names([line.tutee.name for line in self._later_lines])
+        self._later.set_message(text.format(names=names) if self._later_lines else "", "warning")
+
+    def _confirm_keep(self) -> None:
+        sheet = self.sheet
+        lines = self._later_lines
+        unchanged = _("The figures are the same.")
+        changes = [
+            f"{line.tutee.name}: {' · '.join(sheet.late_changes(line) or sheet.changes(line)) or unchanged}"
+            for line in lines
+        ]
+        text = _("The class teacher and the report cards keep the grades without these changes.")
+        prompt = ConfirmPrompt(_("Keep the issued grades?"), "\n".join([text, *changes]), _("&Keep"))
+        keep = partial(issuing.keep_grades, self.session, sheet, lines)
+        confirm(self, "term_grades.keep_ask", prompt, self.messages, keep)
 
     def on_changes(self, changes: ChangeSet) -> None:
         """React to this course's changes, and to changes of courses and people anywhere in the school.

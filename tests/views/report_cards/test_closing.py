@@ -16,6 +16,7 @@ from lms_desktop.views.shell.inbox import route_for_item
 from tests.client.report_cards.sample_cards import BRAZIL, FRANCE
 from tests.support.grades.report_cards import add_tutor_group, release_all
 from tests.support.grades.terms import define_terms
+from tests.support.paper.returned_scripts import release_grade
 from tests.support.paper.script_grading import grade
 from tests.views.navigation import go
 from tests.views.report_cards.term_end import TermEnd
@@ -108,3 +109,22 @@ def test_the_checklist_leads_to_each_step_and_each_names_a_draft(open_app) -> No
         ines.press(f"term_checklist.{task}.0")
         ines.wait_for_text("“Monologue”: Draft grade")
         ines.press(f"{dialog}.cancel")
+
+
+def test_a_later_grade_leads_to_the_term_grades_where_it_can_be_kept(open_app) -> None:
+    omar = open_app("B").sign_in("omar")
+    end = TermEnd(open_app("A").sign_in("ines"), omar)
+    omar.run(end.reissue(ReportText("8")))
+    content = Assignment("Late", "", None, omar.run(end.staff.now_ms()) + 60_000, end.staff.zone, 1000)
+    late = omar.run(add_assignment(end.staff, course=end.course, content=content)).record_id
+    omar.run(release_grade(end.staff, late, end.students[0], 100))
+
+    def notices():
+        return [item for item in omar.window.shell.inbox if item.kind is InboxKind.LATER_GRADE]
+
+    omar.wait_until(notices)
+    go(omar, route_for_item(notices()[0], end.staff.person.role))
+    omar.wait_for_text("Grades were released after these term grades were issued")
+    omar.press("term_grades.keep")
+    omar.press("term_grades.keep_ask.ok")
+    omar.wait_until(lambda: not notices() and "were released after" not in omar.visible_text())
