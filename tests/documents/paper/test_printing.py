@@ -363,7 +363,7 @@ def test_copies_share_pictures_formulas_and_fonts() -> None:
     key = quiz_of(choice(f"What is $x^2$? ![A disc]({SVG.name})"))
     pdf = printed(key, copies=[CopyToPrint(seed=bytes([index])) for index in range(5)]).copies
     assert pdf.count(b"/Subtype /Image") == 3  # with the example of a cancelled bubble
-    assert pdf.count(b"/BitsPerComponent 1") == 1
+    assert pdf.count(b"/BitsPerComponent 1") == 2
     assert pdf.count(b"/FontFile2") <= 3
     assert all(len(page.images) == 3 for page in PdfReader(io.BytesIO(pdf)).pages)
 
