@@ -66,6 +66,9 @@ pytest.register_assert_rewrite(
 )
 
 DEFAULT_SEED = 1
+HUB = os.environ.get("HF_ENDPOINT", "https://huggingface.co")
+NO_HUB = "disabled-in-tests"
+"""Not a URL, so every download is refused. A demo and a new GPU host would otherwise fetch gigabytes."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -171,8 +174,9 @@ def pytest_collection_finish() -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Select the key derivation function and the subprocess launcher that the test's markers ask for."""
+    """Select the key derivation, the subprocess launcher and the Hub that the test's markers ask for."""
     markers = {marker.name for marker in item.iter_markers()}
+    os.environ["HF_ENDPOINT"] = HUB if markers & {"llm", "installer", "windows"} else NO_HUB
     use_kdf(derive_cached if "real_kdf" in markers else derive_quickly)
     forks = sys.platform == "linux" and not markers & {"real_subprocesses", "slow", "installer"}
     vars(subprocesses)["Popen"] = ForkedPopen if forks else subprocess.Popen

@@ -13,7 +13,7 @@ from pathlib import Path
 from types import FrameType
 from typing import NoReturn
 
-from lms_desktop.cli.prompts import can_ask, confirm
+from lms_desktop.cli.prompts import can_ask, confirm, confirm_async
 from lms_desktop.demo.console import report
 from lms_desktop.demo.course import (
     DemoCourse,
@@ -22,21 +22,24 @@ from lms_desktop.demo.course import (
     folder_course,
     sample_course,
 )
+from lms_desktop.demo.default_model import DefaultModel
 from lms_desktop.demo.encoder_download import DOWNLOAD_BYTES
-from lms_desktop.demo.language_model import model_cache, share_model
+from lms_desktop.demo.language_model import DemoModel, model_cache, share_model
 from lms_desktop.demo.launcher.options import LauncherOptions
 from lms_desktop.demo.nodes import DemoError, keep_logs
 from lms_desktop.demo.school import NODE_NAMES, DemoSchool
-from lms_desktop.demo.tutoring import encoder_advice, has_encoder, model_advice
+from lms_desktop.demo.tutoring import encoder_advice, has_encoder
 from lms_desktop.demo.week_six import WeekSixSchool
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.import_export.courses.formats import is_export
 from lms_desktop.system.qt_check import defer_signals, find_problem
 from lms_desktop.trust.tutor_messages import MAX_QUESTION_LENGTH
+from lms_desktop.tutor.model_catalog import RECOMMENDED_MODEL
 from lms_desktop.views import load_qt
 
 DEFAULT_OUTPUT = Path("demo-output")
+NO_MODEL = "none"
 INVISIBLE_PLATFORMS = ("offscreen", "minimal")
 
 GuiRunner = Callable[[DemoSchool, LauncherOptions], int]
@@ -69,6 +72,9 @@ def main(arguments: Sequence[str], run_gui: GuiRunner = _run_gui) -> int:
 
 def _run(options: argparse.Namespace, folder: Path, stack: contextlib.ExitStack, run_gui: GuiRunner) -> int:
     """Run the demo in `folder`. Closing `stack` stops every process that it started."""
+    wants_default_model = options.model is None
+    if options.model == NO_MODEL:
+        options.model = None
     headless = _is_headless(options)
     is_scenario = headless and not options.web
     content = _load_content(options, stack, is_scenario)
@@ -77,20 +83,22 @@ def _run(options: argparse.Namespace, folder: Path, stack: contextlib.ExitStack,
     options.download_encoder = _may_download_encoder(options, headless)
     school = stack.enter_context(contextlib.closing(_create_school(folder, content, is_scenario)))
     _prepare_tutor(options, school, stack, is_scenario)
+    # Without its search models, the tutor could not use a language model.
+    adds_model = wants_default_model and (options.download_encoder or has_encoder())
+    default_model = _create_default_model(school) if adds_model and headless else None
     if options.web:
         from lms_desktop.demo import web
 
         url = stack.enter_context(web.start_gateway(school))
         if headless:
-            asyncio.run(web.serve_without_windows(school, url))
+            asyncio.run(web.serve_without_windows(school, url, default_model))
         school.after_seed = lambda: web.enable_home_access(school, url)
     if headless:
         assert content is not None
-        _run_headless(school, content, _new_run_folder(options.output), has_model=bool(options.model))
-        if not options.model:
-            report("\n" + model_advice(is_from_source=False))
+        output = _new_run_folder(options.output)
+        _run_headless(school, content, output, default_model, requires_model=bool(options.model))
         return 0
-    launcher = LauncherOptions()
+    launcher = LauncherOptions(adds_model=adds_model)
     if content is not None:
         launcher = replace(
             launcher, course=content.title, question=content.question, homework=content.submission
@@ -146,6 +154,10 @@ def _prepare_tutor(
         share_model(_prepare_model(options.model), school.nodes)
 
 
+def _create_default_model(school: DemoSchool) -> DefaultModel:
+    return DefaultModel(DemoModel(RECOMMENDED_MODEL.name, school.nodes), confirm_async if can_ask() else None)
+
+
 def _prepare_model(source: str) -> Path:
     """Download or import a model into the user's cache, unless it is there, and return its folder."""
     from lms_desktop.cli.tutor import get_model
@@ -191,14 +203,22 @@ def _create_school(folder: Path, content: DemoCourse | None, is_scenario: bool) 
     return SingleCourseSchool(folder, content)
 
 
-def _run_headless(school: DemoSchool, content: DemoCourse, output: Path, *, has_model: bool) -> None:
+def _run_headless(
+    school: DemoSchool,
+    content: DemoCourse,
+    output: Path,
+    default_model: DefaultModel | None,
+    *,
+    requires_model: bool,
+) -> None:
     report(_("Running the end-to-end scenario without a display. Press Ctrl+C to stop."))
     with defer_signals() as signals, contextlib.closing(school):  # a second Ctrl+C must not interrupt this
         load_qt()
         from lms_desktop.demo.scenario import DemoScenario
         from lms_desktop.views.shell.offscreen import run_offscreen
 
-        run_offscreen(DemoScenario(school, content, output, has_model=has_model).run, signals)
+        scenario = DemoScenario(school, content, output, default_model, requires_model=requires_model)
+        run_offscreen(scenario.run, signals)
     report("\n" + _("Done. The screenshots and the receipt are in {folder}").format(folder=output))
 
 
@@ -308,7 +328,10 @@ def _build_parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--model",
         metavar="MODEL",
-        help=_("generate answers with gpt2, smollm2, smollm3, a Hugging Face repository or a GGUF file"),
+        help=_(
+            "generate answers with smollm3 (the default, 1.9 GB), smollm2, gpt2, a Hugging Face repository "
+            "or a GGUF file; none only quotes the course"
+        ),
     )
     parser.add_argument(
         "--download-encoder", action="store_true", help=_("download the tutor's encoder if it is missing")

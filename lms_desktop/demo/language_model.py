@@ -15,6 +15,7 @@ import platformdirs
 
 from lms_desktop.config import APP_NAME
 from lms_desktop.demo.nodes import DemoError, DemoNode
+from lms_desktop.errors import Text
 from lms_desktop.i18n import _
 from lms_desktop.protocol.models import (
     FALLBACK_SUFFIX,
@@ -74,22 +75,20 @@ class DemoModel:
         self._nodes = nodes
         self.is_added = any((node.data / "tutor" / "models" / "active").exists() for node in nodes)
 
-    async def look_up(self) -> ModelOption:
-        """Return the model's size and whether it can run here. A catalogue model needs no network.
+    async def look_up(self) -> tuple[ModelOption, Text]:
+        """Return the model's size, and why it should not be added unasked, or "".
 
         Raises:
             DemoError: It was not found.
         """
         inventory = await self._run_job(ModelAction.LOOK_UP, self.source, lambda _progress: None)
-        return next(option for option in inventory.models if option.name == self.source)
+        option = next(option for option in inventory.models if option.name == self.source)
+        return option, inventory.why_no_model
 
-    async def add(
-        self, option: ModelOption, on_progress: Callable[[ModelProgress], None], *, allow_fallback: bool
-    ) -> None:
+    async def add(self, on_progress: Callable[[ModelProgress], None], *, allow_fallback: bool) -> None:
         """Download the model unless it is cached, and give it to every node. Their tutors then load it.
 
         Args:
-            option: The result of `look_up`.
             allow_fallback: The user has agreed to the larger original if the compact file is unavailable.
                 Without this, that case raises an error that `needs_fallback_consent` recognises.
 

@@ -18,11 +18,13 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import ReleasedGrade, load_assignment_details
+from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.client.tutor.tutor import get_tutor_state
 from lms_desktop.demo.cluster import find_leader, poll_until, verify_on
 from lms_desktop.demo.console import report
 from lms_desktop.demo.content.people import PASSPHRASE
 from lms_desktop.demo.course import POINTS, DemoCourse, publish, wait_for_write
+from lms_desktop.demo.default_model import DefaultModel
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError, DemoNode
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.tutoring import ask_tutor, encoder_advice, has_encoder, host_tutor, require_generated
@@ -44,13 +46,27 @@ class DemoScenario:
     _course: int
     _assignment: int
 
-    def __init__(self, school: DemoSchool, content: DemoCourse, output: Path, *, has_model: bool) -> None:
-        """Prepare the run. With `has_model`, it fails unless a language model answers the question."""
-        self._has_model = has_model
+    def __init__(
+        self,
+        school: DemoSchool,
+        content: DemoCourse,
+        output: Path,
+        default_model: DefaultModel | None,
+        *,
+        requires_model: bool,
+    ) -> None:
+        """Prepare the run.
+
+        Args:
+            default_model: Is added while the first steps run.
+            requires_model: The nodes have a model that the user named, and the run fails unless it answers.
+        """
+        self._default_model = default_model
+        self._requires_model = requires_model
         self._school = school
         self._content = content
         self._output = output
-        self._is_tutor_hosted = False
+        self._tutor_host: DemoNode | None = None
         self._receipt = output / "receipt.pdf"
         self._windows: dict[Session, OffscreenWindow] = {}
 
@@ -69,10 +85,14 @@ class DemoScenario:
             (_("Grading the submission"), self._grade),
             (_("Asking the tutor"), self._ask),
         )
+        if self._default_model is not None:
+            self._default_model.start()
         try:
             for number, (title, step) in enumerate(steps, start=1):
                 report(f"\n[{number}/{len(steps)}] {title}")
                 try:
+                    if self._default_model is not None:
+                        await self._default_model.check()
                     await step()
                 except (ClientError, OSError) as error:
                     reason = _("The step timed out.") if isinstance(error, TimeoutError) else error
@@ -83,10 +103,13 @@ class DemoScenario:
                     ) from error
         finally:
             await self._close_windows()
+            if self._default_model is not None:
+                await self._default_model.close()
 
     async def _start(self) -> None:
         self._school.prepared_passphrase = PASSPHRASE
         self._administrator = await self._school.create_cluster()
+        await self._host_tutor()
         await self._school.confirm_storage_nodes(self._administrator)
         for node in self._school.nodes:
             line = _("Node {name}: process {pid}, {host}:{port}")
@@ -137,9 +160,7 @@ class DemoScenario:
         report(_("Node {name} is the new leader.").format(name=new.name), indent=1)
         follower = next(node for node in self._school.nodes if node is not old and node is not new)
         self._administrator = await self._move(self._administrator, new)
-        if has_encoder():  # it can index the course during the next steps
-            await host_tutor(self._administrator, follower)
-            self._is_tutor_hosted = True
+        await self._host_tutor()
         self._instructor = await self._move(self._instructor, new)
         self._student = await self._move(self._student, follower)
 
@@ -196,14 +217,31 @@ class DemoScenario:
         if not has_encoder():
             report(_("Skipped. {reason}").format(reason=encoder_advice()), indent=1)
             return
-        if not self._is_tutor_hosted:
-            await host_tutor(self._administrator, self._node_of(self._student))
+        await self._host_tutor()
+        has_default_model = self._default_model is not None and await self._default_model.wait()
         exchange = await ask_tutor(self._student, self._course, self._content.question)
-        if self._has_model:
-            require_generated(exchange, await get_tutor_state(self._student, course=self._course))
+        if self._requires_model or has_default_model:
+            await self._check_generated(exchange)
         window = self._window(self._student)
         await window.show_answer(exchange, self._content.title)
         await self._save("6-tutor", window, [self._content.question])
+
+    async def _host_tutor(self) -> None:
+        """Give the tutor a running host as soon as it can start, because loading a model takes longest."""
+        if not has_encoder() or (self._tutor_host is not None and self._tutor_host.is_alive):
+            return
+        leader = await find_leader(self._school.nodes)  # it may be about to be killed
+        self._tutor_host = next(node for node in self._school.nodes if node.is_alive and node is not leader)
+        await host_tutor(self._administrator, self._tutor_host)
+
+    async def _check_generated(self, exchange: Exchange) -> None:
+        """Say why the model did not answer, if it did not. Only a model that the user named fails the run."""
+        try:
+            require_generated(exchange, await get_tutor_state(self._student, course=self._course))
+        except DemoError as error:
+            if self._requires_model:
+                raise
+            report(str(error), indent=1)
 
     async def _move(self, session: Session, node: DemoNode) -> Session:
         """Sign a person out, and in again on another node once it has applied all committed entries."""

@@ -14,12 +14,12 @@ from lms_desktop.client.tutor import safety, tutor
 from lms_desktop.client.tutor.exchanges import GENERATIVE_ENGINE, WITHHELD_MESSAGE, Exchange
 from lms_desktop.demo.console import report
 from lms_desktop.demo.nodes import DemoError, DemoNode
-from lms_desktop.i18n import _, format_decimal, ngettext
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.node.tutoring.supervisor import RESTARTING_MESSAGE
 from lms_desktop.protocol.local import TutorState
 from lms_desktop.system.subprocesses import subprocess_command
 from lms_desktop.trust.tutor_messages import AnswerStatus, has_supported_text
-from lms_desktop.tutor.model_catalog import MINILM, QUANTIZED_MODELS, SEARCH_MODELS_FOLDER, SMOLLM3
+from lms_desktop.tutor.model_catalog import MINILM, SEARCH_MODELS_FOLDER
 
 INDEX_TIMEOUT_S = 600.0
 PROGRESS_S = 10.0
@@ -36,18 +36,6 @@ def encoder_advice() -> str:
     """Say how to download the encoder, with a command that works without activating the environment."""
     advice = _("The tutor is unavailable because its encoder is not installed. To add it later, run:")
     return f"{advice}\n  {_format_command(subprocess_command('tutor', 'get', MINILM.name))}"
-
-
-def model_advice(*, is_from_source: bool) -> str:
-    """Say how to run the demo with a language model. From source, that command also installs llama.cpp."""
-    arguments = ("demo", "--model", SMOLLM3.name)
-    if is_from_source:
-        command = ["py" if os.name == "nt" else "python3", "packaging/bootstrap.py", *arguments]
-    else:
-        command = subprocess_command(*arguments)
-    advice = _("To add a language model ({size} GB), so that the tutor also writes its own answers, run:")
-    size = format_decimal(QUANTIZED_MODELS[SMOLLM3.name].size / 1e9)
-    return f"{advice.format(size=size)}\n  {_format_command(command)}"
 
 
 def _format_command(command: list[str]) -> str:

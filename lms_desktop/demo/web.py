@@ -11,6 +11,7 @@ from lms_desktop.client.home_access.settings import save_access_settings
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.signin.signin import sign_in
 from lms_desktop.demo.console import report
+from lms_desktop.demo.default_model import DefaultModel
 from lms_desktop.demo.nodes import DemoError
 from lms_desktop.demo.school import STUDENTS, DemoSchool
 from lms_desktop.gateway.site import prepare_site
@@ -61,11 +62,18 @@ async def enable_home_access(school: DemoSchool, url: str) -> tuple[Session, Pai
     return student, await _print_link(student)
 
 
-async def serve_without_windows(school: DemoSchool, url: str) -> None:
+async def serve_without_windows(school: DemoSchool, url: str, default_model: DefaultModel | None) -> None:
     """Seed the school and run until cancelled. Prints a new link when the last one is used or expires."""
+    if default_model is not None:
+        default_model.start()
     await school.seed(report)
     student, pairing = await enable_home_access(school, url)
     report(_("Press Ctrl+C to stop."))
+    waits = [] if default_model is None else [default_model.wait()]
+    await asyncio.gather(_renew_links(student, pairing), *waits)
+
+
+async def _renew_links(student: Session, pairing: Pairing) -> None:
     with contextlib.suppress(InvalidInputError):  # the student has too many devices
         while True:
             for _second in range(LINK_LIFETIME_S):

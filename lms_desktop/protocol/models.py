@@ -60,7 +60,7 @@ class ModelInventory(Record, tag=True):
 
     Attributes:
         active: The selected model, or "" for quoted passages. A model server matches none of `models`.
-        recommended: The best model for this hardware, or "" if none can run.
+        recommended: The model for this hardware, or "" if none suits it. `why_no_model` then says why.
         holds_conversations: **Hold conversations** is on for the selected model.
     """
 
@@ -71,6 +71,7 @@ class ModelInventory(Record, tag=True):
     gpu_memory: int
     free_disk: int
     holds_conversations: Annotated[bool, Since(2)] = False
+    why_no_model: Text = ""
 
 
 class ModelProgress(Record, tag=True):

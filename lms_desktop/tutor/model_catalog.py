@@ -249,5 +249,7 @@ _QUANTIZED_MODELS: Final = (
 )
 QUANTIZED_MODELS: Final = {model.name: model for model in _QUANTIZED_MODELS}
 """The versions of `LANGUAGE_MODELS` that llama.cpp can run."""
+RECOMMENDED_MODEL: Final = QUANTIZED_MODELS[SMOLLM3.name]
+"""What the demo and a new GPU host download. The smaller models invent answers that the course lacks."""
 SEARCH_MODELS_FOLDER: Final = Path(sys.prefix, "share", "lms-desktop", "models")
 """The encoder and the reranker each have a subfolder here, which all users of the installation share."""

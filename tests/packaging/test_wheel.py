@@ -55,7 +55,7 @@ def test_the_installed_wheel_runs_a_lesson_and_says_how_to_add_the_tutor(wheel: 
     subprocess.run([*pip, "install", "--no-index", wheel], cwd=tmp_path, env=variables, check=True)
 
     result = subprocess.run(
-        [environment / "bin" / "lms-desktop", "demo", "--headless", "--output", "output"],
+        [environment / "bin" / "lms-desktop", "demo", "--headless", "--model", "none", "--output", "output"],
         cwd=tmp_path,
         env=variables,
         capture_output=True,

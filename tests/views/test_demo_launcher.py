@@ -142,7 +142,7 @@ def test_a_signal_stops_all_demo_processes_and_cleans_up(
 ) -> None:
     """A terminal sends SIGINT to the whole process group. Either signal closes the launcher's window."""
     demo = subprocess.Popen(
-        subprocess_command("demo", "--windowed"),
+        subprocess_command("demo", "--windowed", "--model", "none"),
         env={**subprocess_environment(), "QT_QPA_PLATFORM": "offscreen", "TMPDIR": str(tmp_path)},
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

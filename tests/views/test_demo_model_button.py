@@ -67,19 +67,27 @@ def model_jobs() -> list[psutil.Process]:
     ]
 
 
-def hide_add_ons(modules: Path) -> None:
-    """Make subprocesses find neither torch nor, until a file of that name exists, llama.cpp."""
-    (modules / "sitecustomize.py").write_text(
-        "import os, sys\n"
-        "sys.modules['torch'] = None\n"
-        f"if not os.path.exists({str(modules / 'xllamacpp.py')!r}): sys.modules['xllamacpp'] = None\n"
-    )
+def hide_torch(modules: Path) -> None:
+    (modules / "sitecustomize.py").write_text("import sys; sys.modules['torch'] = None")
+
+
+def test_by_default_the_model_is_added_without_a_click(
+    qtbot, run: Runner, stopped_school: DemoSchool, hub: Mirror
+) -> None:
+    hub.flowing.clear()
+    card = show_card(qtbot, run, stopped_school, model=REPOSITORY, adds_model=True)
+    run.until(lambda: "Downloading" in card.text.text())
+    assert "still downloading" in card.tour_tip
+    assert "Cancel" in card.button.text()
+
+    hub.flowing.set()
+    run.until(lambda: "is added" in card.text.text())
+    assert card.tour_tip == ""
 
 
 def test_the_model_is_added_with_progress_after_a_cancelled_download(
     qtbot, run: Runner, stopped_school: DemoSchool, hub: Mirror, modules: Path
 ) -> None:
-    (modules / "xllamacpp.py").touch()
     card = show_card(qtbot, run, stopped_school, model=REPOSITORY)
     assert "(27" in card.button.text()
     assert not hub.requests, "the size is stated before downloading"
@@ -124,8 +132,7 @@ def test_the_search_models_are_downloaded_only_after_a_click(
 def test_without_a_network_it_says_so_and_can_try_again(
     qtbot, run: Runner, stopped_school: DemoSchool, modules: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    hide_add_ons(modules)
-    (modules / "xllamacpp.py").touch()
+    hide_torch(modules)
     monkeypatch.setenv("HF_ENDPOINT", "http://127.0.0.1:1")
     card = show_card(qtbot, run, stopped_school)
     assert "(1.9 GB)" in card.button.text()
@@ -141,8 +148,7 @@ def test_without_a_network_it_says_so_and_can_try_again(
 def test_a_download_that_is_larger_than_the_button_said_is_explained(
     qtbot, run: Runner, stopped_school: DemoSchool, modules: Path, extra: int
 ) -> None:
-    hide_add_ons(modules)
-    (modules / "xllamacpp.py").touch()
+    hide_torch(modules)
     card = show_card(qtbot, run, stopped_school)
     card._show_progress(card._option, ModelProgress(1, card._option.size + extra))
     assert ("1.9 GB file is unavailable" in card.text.text()) is bool(extra)
@@ -151,7 +157,6 @@ def test_a_download_that_is_larger_than_the_button_said_is_explained(
 def test_the_larger_original_is_downloaded_only_after_a_second_click(
     qtbot, run: Runner, stopped_school: DemoSchool, hub: Mirror, modules: Path
 ) -> None:
-    (modules / "xllamacpp.py").touch()
     offer_only_the_original(hub, modules)
     card = show_card(qtbot, run, stopped_school)
     card.button.click()

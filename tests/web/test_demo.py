@@ -29,7 +29,7 @@ async def pair(link: str) -> None:
 @pytest.mark.slow
 @pytest.mark.usefixtures("site")  # built beforehand, since that can take a minute
 def test_the_demo_prints_working_links_and_stops_its_processes(tmp_path: Path) -> None:
-    command = subprocess_command("demo", "--web", "--headless")
+    command = subprocess_command("demo", "--web", "--headless", "--model", "none")
     with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.PIPE, text=True) as demo:
         try:
             links = (line.strip() for line in demo.stdout or () if "#pair=" in line)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from collections.abc import Mapping
 from typing import Final, cast
 
 from PySide6.QtCore import Signal
@@ -16,7 +17,7 @@ from PySide6.QtWidgets import QBoxLayout, QWidget
 from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.session import Session
-from lms_desktop.demo.launcher.tour import GRADE, NEXT_STEPS, WindowStep
+from lms_desktop.demo.launcher.tour import NEXT_STEPS, WindowStep
 from lms_desktop.demo.launcher.tour_panel import TourPanel
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import DemoPerson
@@ -128,14 +129,14 @@ class DemoAppWindow(AppWindow):
         while self.tasks.is_running(key):  # noqa: ASYNC110
             await asyncio.sleep(POLL_S)
 
-    def show_tour(self, tour: TourPanel, *, progress: str, grading_tip: str) -> None:
+    def show_tour(self, tour: TourPanel, *, progress: str, tips: Mapping[WindowStep, str]) -> None:
         """Update the bar with this window's step of the tour.
 
         Args:
             progress: What is still being set up, or "". It is shown until a step starts.
-            grading_tip: Says where the submitted work has its mistake, or is "".
+            tips: What to say before the hint of a step.
         """
-        text, tone = self._describe_step(tour, progress, grading_tip)
+        text, tone = self._describe_step(tour, progress, tips)
         if text != self.bar.text():
             self.bar.set_message(text, tone)
             announce(self.bar, text)
@@ -150,12 +151,14 @@ class DemoAppWindow(AppWindow):
         if self.step is not None:
             self.step_requested.emit(NEXT_STEPS[self.step])
 
-    def _describe_step(self, tour: TourPanel, progress: str, grading_tip: str) -> tuple[str, str]:
+    def _describe_step(
+        self, tour: TourPanel, progress: str, tips: Mapping[WindowStep, str]
+    ) -> tuple[str, str]:
         if self.step is None:
             text = _("This is the real app, on demo computer {name}. Try anything.")
             return progress or text.format(name=self.node.name), "accent"
         if self.step not in tour.done:
-            tip = grading_tip if self.step is GRADE else ""
+            tip = tips.get(self.step, "")
             return f"{tip} {_(self.step.hint)}".strip(), "accent"
         return _("Done. {result}").format(result=_(self.step.result)), "success"
 

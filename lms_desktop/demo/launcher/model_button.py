@@ -23,7 +23,8 @@ from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import TaskScope
 
 PROGRESS_STEPS: Final = 1000
-MODEL_TASK: Final = "model"
+LOOK_UP_TASK: Final = "look up model"
+ADD_TASK: Final = "add model"
 ENCODER_TASK: Final = "encoder"
 OFFER: Final = N_(
     "The tutor quotes the course. With a language model it also writes answers, on this computer. You can "
@@ -32,7 +33,7 @@ OFFER: Final = N_(
 
 
 class ModelCard(Card):
-    """One button that states the model's size, adds it with progress, and cancels meanwhile."""
+    """Adds the language model with progress. Its button states the size, and cancels during the download."""
 
     def __init__(self, school: DemoSchool, options: LauncherOptions, tasks: TaskScope) -> None:
         super().__init__(gap=6, padding=14)
@@ -42,6 +43,7 @@ class ModelCard(Card):
         self._option: ModelOption | None = None
         self._adding: asyncio.Task[None] | None = None
         self._offers_fallback = False
+        self._adds_by_itself = options.adds_model
         self.text = label("", "muted", wrap=True, selectable=True)
         self.text.setMinimumHeight(3 * self.fontMetrics().lineSpacing() + 2)
         self.text.setAlignment(Qt.AlignmentFlag.AlignTop)
@@ -63,13 +65,26 @@ class ModelCard(Card):
         self._show_offer()
 
     def look_up(self) -> None:
-        """Find the model's size in the background, which enables the button."""
+        """Find the model's size in the background. Then add it, or enable the button that does."""
         if not self._model.is_added:
-            self._tasks.start(self._look_up(), key=MODEL_TASK, on_error=self._on_error)
+            self._tasks.start(self._look_up(), key=LOOK_UP_TASK, on_error=self._on_error)
 
     async def _look_up(self) -> None:
-        self._option = await self._model.look_up()
+        self._option, objection = await self._model.look_up()
         self._show_offer()
+        if self._adds_by_itself and objection:
+            self._say(_("The tutor quotes the course. {reason}").format(reason=objection), "warning")
+        elif self._adds_by_itself:
+            self._start_adding(self._option)
+
+    @property
+    def tour_tip(self) -> str:
+        """Says why the tutor does not write answers yet, or is "" once it has the model."""
+        if self._model.is_added:
+            return ""
+        if self._adding is not None:
+            return _("The language model is still downloading, so the tutor shows passages for now.")
+        return _("The tutor shows passages, because it has no language model. The demo's window can add one.")
 
     def show_encoder_download(self) -> None:
         """Say why the tutor cannot answer yet, if it cannot, and offer to download what it lacks."""
@@ -105,17 +120,18 @@ class ModelCard(Card):
         elif self._option is None:
             self.look_up()
         else:
-            self._adding = self._tasks.start(self._add(self._option), key=MODEL_TASK, on_error=self._on_error)
-            self._adding.add_done_callback(self._on_finished)
+            self._start_adding(self._option)
+
+    def _start_adding(self, option: ModelOption) -> None:
+        self._adding = self._tasks.start(self._add(option), key=ADD_TASK, on_error=self._on_error)
+        self._adding.add_done_callback(self._on_finished)
 
     async def _add(self, option: ModelOption) -> None:
         relabel(self.button, _("Cancel"), _("Cancel the download"))
         self.bar.setRange(0, 0)
         self.bar.show()
         self._say(_("Preparing the download. The demo keeps working meanwhile."))
-        await self._model.add(
-            option, partial(self._show_progress, option), allow_fallback=self._offers_fallback
-        )
+        await self._model.add(partial(self._show_progress, option), allow_fallback=self._offers_fallback)
         self._show_offer()
 
     def _on_finished(self, task: asyncio.Task[None]) -> None:

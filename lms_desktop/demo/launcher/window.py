@@ -19,6 +19,8 @@ from lms_desktop.demo.launcher.detours import DETOURS, Detour
 from lms_desktop.demo.launcher.model_button import ModelCard
 from lms_desktop.demo.launcher.options import LauncherOptions
 from lms_desktop.demo.launcher.tour import (
+    ASK,
+    GRADE,
     MISTAKE_TIP,
     NEXT_STEPS,
     POWER_OFF,
@@ -144,6 +146,7 @@ class DemoLauncherWindow(QWidget):
         """Create the demo data in the background. No computer can be powered off until it is complete."""
         self._on_seed_progress(_("Starting"))
         self.tasks.start(self._seed(), key=SEED_TASK, on_error=self._on_seed_error)
+        self.model.look_up()
 
     async def _seed(self) -> None:
         await self.school.seed(self._on_seed_progress)
@@ -152,7 +155,6 @@ class DemoLauncherWindow(QWidget):
         await self.watcher.poll()
         self._seed_step = ""
         self._show_ready()
-        self.model.look_up()
         self.tasks.start(self.school.ask_sample_questions())
         self._refresh()
 
@@ -229,9 +231,9 @@ class DemoLauncherWindow(QWidget):
         for _name, person, _icon, _text, caption in ROLES:
             self.captions[person.username].setText(self._caption(person.username, caption, person.name))
         has_mistake = SUBMIT in self.tour.done and self._options.homework is None
-        tip = _(MISTAKE_TIP) if has_mistake else ""
+        tips = {GRADE: _(MISTAKE_TIP) if has_mistake else "", ASK: self.model.tour_tip}
         for window in self.windows.values():
-            window.show_tour(self.tour, progress=self._seed_step, grading_tip=tip)
+            window.show_tour(self.tour, progress=self._seed_step, tips=tips)
 
     def _caption(self, username: str, default: str, name: str) -> str:
         if username in self._requests:

@@ -2,6 +2,7 @@
 
 import contextlib
 import errno
+import importlib
 import shutil
 from collections.abc import Sequence
 from dataclasses import replace
@@ -26,11 +27,13 @@ from lms_desktop.protocol.models import (
 from lms_desktop.system import filesystem
 from lms_desktop.system.filesystem import file_sha256
 from lms_desktop.system.gpu import gpu_memory
+from lms_desktop.system.limited_process import lower_priority
 from lms_desktop.tutor.llm import download, loader, model_store
 from lms_desktop.tutor.llm.model_store import ModelError, ModelInfo, ProgressCallback
 from lms_desktop.tutor.model_catalog import (
     LANGUAGE_MODELS,
     QUANTIZED_MODELS,
+    RECOMMENDED_MODEL,
     PinnedModel,
     QuantizedModel,
 )
@@ -43,8 +46,8 @@ _DESCRIPTIONS = {
     "smollm2-360m": N_("SmolLM2 360M. For computers with little memory. Often wrong. English only."),
     "gpt2": N_("GPT-2. For demonstrations only: it does not follow instructions."),
 }
-_CPU_PREFERENCE = ("smollm3", "smollm2", "smollm2-360m")
-_GPU_PREFERENCE = ("smollm3", "smollm2")
+MIN_RECOMMENDED_MEMORY_BYTES = 7_000_000_000
+"""A computer with 8 GB reports less than that, because its firmware and graphics keep some."""
 # Subfolders of the staging folder, which itself holds the original weights
 _PUBLISHED_FOLDER = ".published"
 _CONVERTED_FOLDER = ".converted"
@@ -82,8 +85,25 @@ def resolve(source: str, mirror: str = "") -> PinnedModel | QuantizedModel:
         model = _choose_version(source, gpu_memory())
     else:
         model = download.look_up(source, mirror)
-    check_runnable(_estimate(model))
+    info = _estimate(model)
+    check_runnable(info)
+    if info.is_gguf:
+        _check_llama_loads()
     return model
+
+
+def _check_llama_loads() -> None:
+    """Raise `ModelError` if llama.cpp is installed but unusable, for example without the OpenMP library."""
+    try:
+        importlib.import_module("xllamacpp")
+    except ImportError as error:
+        raise ModelError(
+            translatable(
+                "llama.cpp cannot be loaded on this computer: {error}. Install the missing library, or use a "
+                "model server.",
+                error=error,
+            )
+        ) from error
 
 
 def _choose_version(name: str, gpu_bytes: int) -> PinnedModel | QuantizedModel:
@@ -254,15 +274,11 @@ def _convert(model: QuantizedModel, source: Path, folder: Path, observer: Instal
     return folder
 
 
-def recommend(runnable: Sequence[str], memory: int, gpu_bytes: int) -> str:
-    """Return the best of the `runnable` catalogue models for this hardware, or "".
-
-    A model on the CPU may take half of `memory`, which leaves the rest for the desktop and the node.
-    """
-    estimates = {name: _estimate(_choose_version(name, gpu_bytes)) for name in LANGUAGE_MODELS}
-    suitable = [name for name in _GPU_PREFERENCE if model_store.fits_gpu(estimates[name], gpu_bytes)]
-    suitable += [name for name in _CPU_PREFERENCE if estimates[name].memory_bytes <= memory // 2]
-    return next((name for name in suitable if name in runnable), "")
+def _find_reason_against(option: ModelOption, memory: int) -> Text:
+    """Return why `RECOMMENDED_MODEL`, listed as `option`, does not suit this computer, or "" if it does."""
+    if memory < MIN_RECOMMENDED_MEMORY_BYTES:
+        return translatable("This computer has less than the 8 GB of memory that a language model needs.")
+    return option.problem
 
 
 def take_inventory(tutor_dir: Path, extra: Sequence[ModelOption] = ()) -> ModelInventory:
@@ -271,17 +287,18 @@ def take_inventory(tutor_dir: Path, extra: Sequence[ModelOption] = ()) -> ModelI
     options = [*extra, *(_installed_option(tutor_dir / "models" / name) for name in installed)]
     options += [_catalogue_option(name) for name in LANGUAGE_MODELS if name not in installed]
     memory = psutil.virtual_memory().total
-    gpu_bytes = gpu_memory()
+    reason_against = _find_reason_against(_catalogue_option(RECOMMENDED_MODEL.name), memory)
     active = model_store.active_model_path(tutor_dir)
     existing = next(path for path in (tutor_dir, *tutor_dir.absolute().parents) if path.exists())
     return ModelInventory(
         tuple(sorted(options, key=lambda option: bool(option.problem) and not option.installed)),
         active.name if active else "",
-        recommend([option.name for option in options if not option.problem], memory, gpu_bytes),
+        "" if reason_against else RECOMMENDED_MODEL.name,
         memory,
-        gpu_bytes,
+        gpu_memory(),
         shutil.disk_usage(existing).free,
         model_store.holds_conversations(active),
+        reason_against,
     )
 
 
@@ -351,6 +368,7 @@ def run_job(folder: str, action: str, source: str) -> int:
             case ModelAction.LOOK_UP if source not in (*LANGUAGE_MODELS, *model_store.list_models(tutor_dir)):
                 extra.append(_option(source, _estimate(download.look_up(source))))
             case ModelAction.DOWNLOAD:
+                lower_priority()  # hashing and converting must not slow the node or the computer's user
                 observer = _JobObserver(allows_fallback=source.endswith(FALLBACK_SUFFIX))
                 install(resolve(source.removesuffix(FALLBACK_SUFFIX)), tutor_dir, observer=observer)
             case ModelAction.ACTIVATE:

@@ -192,7 +192,8 @@ class WelcomeView(QWidget):
 
     def _start_demo(self) -> None:
         """Start the demo as a detached process that outlives this window."""
-        program, *arguments = subprocess_command("demo")
+        # This button promises no download, so the demo's own button offers the language model.
+        program, *arguments = subprocess_command("demo", "--model", "none")
         demo = QProcess()
         demo.setProgram(program)
         demo.setArguments(arguments)

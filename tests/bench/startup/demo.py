@@ -45,7 +45,7 @@ def _measure_headless() -> dict[str, float]:
     cpu_before = _finished_children_cpu_s()
     started = time.monotonic()
     with tempfile.TemporaryDirectory() as folder:
-        _run(subprocess_command("demo", "--headless", "--output", folder))
+        _run(subprocess_command("demo", "--headless", "--model", "none", "--output", folder))
     return {
         "headless_s": time.monotonic() - started,
         "headless_cpu_s": _finished_children_cpu_s() - cpu_before,

@@ -85,4 +85,4 @@ async def _timed_seed(school: DemoSchool, on_progress: Callable[[str], None]) ->
 
 if __name__ == "__main__":
     DemoSchool.seed = _timed_seed  # type: ignore[assignment,method-assign]
-    sys.exit(demo.main(["--windowed"]))
+    sys.exit(demo.main(["--windowed", "--model", "none"]))

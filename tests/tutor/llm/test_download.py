@@ -3,6 +3,7 @@
 import errno
 import re
 import shutil
+import sys
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -292,13 +293,31 @@ def test_only_one_partial_download_exists_at_a_time(mirror: Mirror, tmp_path: Pa
 
 
 @pytest.mark.parametrize(
-    ("memory", "gpu", "expected"),
-    [(16, 12, "smollm3"), (16, 6, "smollm2"), (8, 0, "smollm3"), (4, 0, "smollm2"), (1, 0, "")],
+    ("memory", "has_avx2", "reason"),
+    [
+        (16, True, ""),
+        (7.5, True, ""),
+        (6, True, "8 GB of memory"),
+        (4, True, "8 GB of memory"),
+        (16, False, "AVX2"),
+    ],
 )
-def test_recommendation_fits_the_hardware(
-    monkeypatch: pytest.MonkeyPatch, memory: int, gpu: int, expected: str
+def test_only_smollm3_is_recommended_and_only_where_it_runs_well(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, memory: float, has_avx2: bool, reason: str
 ) -> None:
-    monkeypatch.setattr(loader, "has_gpu_engine", lambda: bool(gpu))
-    monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(total=memory * GB))
-    assert model_setup.recommend(list(LANGUAGE_MODELS), memory * GB, gpu * GB) == expected
-    assert model_setup.recommend(["gpt2"], memory * GB, gpu * GB) == ""
+    monkeypatch.setattr(loader, "has_gpu_engine", lambda: False)
+    monkeypatch.setattr(loader, "is_cpu_supported", lambda: has_avx2)
+    monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(total=int(memory * GB)))
+    inventory = model_setup.take_inventory(tmp_path)
+    assert inventory.recommended == ("" if reason else "smollm3")
+    assert reason in str(inventory.why_no_model)
+
+
+def test_nothing_is_downloaded_if_llama_cpp_cannot_be_loaded(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "xllamacpp.py").write_text("raise ImportError('libgomp.so.1: no such file')")
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.delitem(sys.modules, "xllamacpp", raising=False)
+    with pytest.raises(ModelError, match=r"cannot be loaded on this computer: libgomp"):
+        model_setup.resolve("smollm2-360m")
