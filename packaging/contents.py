@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib.metadata
+import os
 import sys
 import tomllib
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -178,7 +179,7 @@ Entry = tuple[str, str, str]
 
 def llama_runtimes() -> list[Entry]:
     """Return the libraries that llama.cpp needs beside it on Windows. Its process does not load Qt's."""
-    if sys.platform != "win32":
+    if os.name != "nt":
         return []
     wheel = importlib.metadata.distribution("shiboken6")
     return [

@@ -8,7 +8,7 @@ import textwrap
 import time
 
 from lms_desktop.client.courses import sources
-from lms_desktop.client.machines import machines
+from lms_desktop.client.machines import gpu_hosts, machines
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor import safety, tutor
 from lms_desktop.client.tutor.exchanges import GENERATIVE_ENGINE, WITHHELD_MESSAGE, Exchange
@@ -61,10 +61,14 @@ def require_generated(exchange: Exchange, state: TutorState) -> None:
 
 
 async def host_tutor(administrator: Session, node: DemoNode) -> None:
-    """Make one node the tutor's host, so that the others do not index the course as well."""
+    """Make one node the tutor's host, so that the others do not index the course as well.
+
+    It downloads no model itself, because the demo keeps its models in a cache that outlives the nodes.
+    """
     machine = (await node.link.hello()).machine
     assert machine is not None
-    await machines.set_gpu_host(administrator, machine=machine, enabled=True)
+    gets_model = False if gpu_hosts.can_give_model(administrator) else None
+    await machines.set_gpu_host(administrator, machine=machine, enabled=True, gets_model=gets_model)
 
 
 async def ask_tutor(student: Session, course: int, question: str) -> Exchange:

@@ -44,6 +44,14 @@ class ModelAction(StrEnum):
     CONVERSATIONS_OFF = "conversations_off"
 
 
+class ModelSetup(StrEnum):
+    """How far a GPU host is with getting its first language model."""
+
+    NONE = "none"  # it has one, it gets none, or its status message says what is wrong
+    OFFERED = "offered"  # it has none, and no administrator has been asked
+    DOWNLOADING = "downloading"
+
+
 class ModelOption(Record):
     """An installed or downloadable model. `problem` says why this machine cannot run it, or is empty."""
 

@@ -16,6 +16,7 @@ from typing import Annotated, Final
 from msgspec import Meta
 
 from lms_desktop.errors import Text
+from lms_desktop.protocol.models import ModelSetup
 from lms_desktop.trust.receipts import MAX_FILES
 from lms_desktop.trust.tutor_messages import (
     MAX_ATTACHED_TEXT_LENGTH,
@@ -339,6 +340,7 @@ class WorkerState(Record):
     courses: Annotated[tuple[IndexProgress, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
     message: Text
     device: str = ""
+    model_setup: Annotated[ModelSetup, Since(3)] = ModelSetup.NONE
 
 
 class QuestionQueued(TutorMessage):

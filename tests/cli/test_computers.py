@@ -14,7 +14,9 @@ from msgspec import structs
 
 from lms_desktop.cli.computers import _require_safe_removal
 from lms_desktop.cli.main import main
+from lms_desktop.cli.reporting import ExitStatus
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError
+from lms_desktop.client.formatting import format_size
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.session import Session
 from lms_desktop.config import Provisioning
@@ -23,6 +25,7 @@ from lms_desktop.node.recovery.archive import permit_rejoin
 from lms_desktop.protocol.local import MachineInfo, NodeStatus
 from lms_desktop.school.machines.machines import MachineIdentityRow
 from lms_desktop.trust.keyring import generate_join_token
+from lms_desktop.tutor.model_catalog import RECOMMENDED_MODEL
 from tests.support.polling import eventually, until
 from tests.support.shell import Shell
 
@@ -129,6 +132,25 @@ def test_the_last_complete_copy_of_the_files_is_removed_only_by_force(
     _require_safe_removal(overview, "C", is_forced=True)
     with pytest.raises(InvalidInputError, match="only copy") if is_refused else nullcontext():
         _require_safe_removal(overview, "C", is_forced=False)
+
+
+def test_tagging_a_gpu_host_says_what_it_downloads_and_records_the_choice(
+    shell: Shell, capsys: pytest.CaptureFixture[str]
+) -> None:
+    def change(*arguments: str, status: int = 0) -> str:
+        capsys.readouterr()
+        assert main(["computers", "set", "id:2", *arguments, "--credentials", "admin"]) == status
+        return "".join(capsys.readouterr())
+
+    assert "Only a GPU host" in change("--model", status=ExitStatus.BAD_INPUT)
+    notice = change("--gpu-host", "on", "--dry-run")
+    assert (
+        f"{format_size(RECOMMENDED_MODEL.size)}, or {format_size(RECOMMENDED_MODEL.original.size)}" in notice
+    )
+    assert "SmolLM3" not in change("--gpu-host", "on", "--no-model")
+    assert "Nothing needed" in change("--gpu-host", "on"), "a repeated script must not undo the refusal"
+    assert "SmolLM3" in change("--model")
+    assert "Nothing needed" in change("--model")
 
 
 def test_a_dead_gpu_host_is_an_error_and_a_dead_workstation_is_not(

@@ -68,7 +68,7 @@ def test_ansible_deploys_a_lab_and_replaces_the_storage_computer_that_prometheus
     """One story, because each step needs the lab that the earlier ones took minutes to build."""
     lab.write_inventory({"lms_storage": STORAGE, "lms_gpu_hosts": ("gpu1",), "lms_workstations": ("pc1",)})
     lab.set_variables("all", lms_desktop_version=f"{__version__}-1")
-    lab.set_variables("lms_gpu_hosts", lms_desktop_addons=[ADDON])
+    lab.set_variables("lms_gpu_hosts", lms_desktop_addons=[ADDON], lms_desktop_download_model=False)
     passphrase = create_school(lab)
     assert_wrong_passphrase_is_explained(lab)
     store_credentials(lab, passphrase)

@@ -481,9 +481,16 @@ async def set_storage_node(session: Session, *, machine: int, storage_node: bool
     )
 
 
-async def set_gpu_host(session: Session, *, machine: int, enabled: bool) -> WriteResult:
-    """Set whether a machine runs the tutor for all others. This starts or stops its worker."""
-    return await session.send(MachineUpdate(machine, None, None, enabled, False), label=_("GPU host changed"))
+async def set_gpu_host(
+    session: Session, *, machine: int, enabled: bool, gets_model: bool | None = None
+) -> WriteResult:
+    """Set whether a machine runs the tutor for all others. This starts or stops its worker.
+
+    Args:
+        gets_model: See `MachineUpdate`. It must be None unless `gpu_hosts.can_give_model`.
+    """
+    command = MachineUpdate(machine, None, None, enabled, False, gets_model)
+    return await session.send(command, label=_("GPU host changed"))
 
 
 def require_storage_without(overview: MachinesOverview, machines: Sequence[MachineInfo]) -> None:

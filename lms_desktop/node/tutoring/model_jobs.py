@@ -1,4 +1,4 @@
-"""Runs an administrator's model downloads and selections, one at a time, each in a subprocess."""
+"""Runs model downloads and selections, one at a time, each in a subprocess."""
 
 import asyncio
 import logging
@@ -41,9 +41,31 @@ class ModelJobs:
         self._folder = folder
         self._state = ModelState()
         self._task: asyncio.Task[None] | None = None
-        server.register(GetModelState, lambda _: replace(self._state, running=self._is_running))
+        server.register(GetModelState, lambda _: self.state)
         server.register(StartModelJob, self._start)
         server.register(CancelModelJob, lambda _: self.cancel())
+
+    @property
+    def state(self) -> ModelState:
+        """The running or latest job."""
+        return replace(self._state, running=self._is_running)
+
+    async def run(self, job: StartModelJob) -> ModelState | None:
+        """Run a job for the node itself, which administrators can follow like their own.
+
+        Returns:
+            Its final state, or None if an administrator stopped it. Cancelling this call stops it too.
+        """
+        while self._task is not None and not self._task.done():
+            await asyncio.wait([self._task])
+        self._start(job)
+        task = self._task
+        assert task is not None
+        try:
+            await asyncio.wait([task])
+        finally:
+            await cancel_and_wait(task)
+        return None if task.cancelled() else self._state
 
     async def cancel(self) -> None:
         """Stop the running job, if any. A partial download is kept for resuming."""

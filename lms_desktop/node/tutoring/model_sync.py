@@ -53,6 +53,7 @@ class ModelSync:
         self._transport = transport
         self._hosts = hosts
         self._task: asyncio.Task[None] | None = None
+        self._no_host_has_model = False  # as of the latest round of requests
         self.status_message: Text = ""
         """Describes a running or failed download to users."""
         transport.on_request(GetModel, self._handle_get_model)
@@ -82,6 +83,11 @@ class ModelSync:
             )
         except (OSError, ValueError):
             return name, 0, holds_conversations
+
+    @property
+    def may_copy(self) -> bool:
+        """Whether another host is online that has a model, or that has not been asked yet."""
+        return bool(self._hosts()) and not self._no_host_has_model
 
     def tick(self) -> None:
         """Start a download if no model is selected. Call this once a second on a GPU host."""
@@ -113,10 +119,13 @@ class ModelSync:
     # --- Downloading ---
 
     async def _copy(self) -> None:
+        is_offered = False
         for host in self._hosts():
             try:
                 model = await self._transport.request(host, GetModel(), REQUEST_TIMEOUT_S)
                 if model:
+                    is_offered = True
+                    self._no_host_has_model = False
                     await self._fetch(host, model)
                     if self.active is None:
                         await self._import_model(self._downloads / model.name)
@@ -127,6 +136,7 @@ class ModelSync:
             except (DiskFullError, PeerError, OSError) as error:
                 self.status_message = error.message_text if isinstance(error, DiskFullError) else ""
                 _log.warning("could not download the language model from machine %d: %s", host, error)
+        self._no_host_has_model = not is_offered
         await asyncio.sleep(RETRY_DELAY_S)
 
     async def _fetch(self, host: int, model: SharedModel) -> None:

@@ -27,6 +27,7 @@ from lms_desktop.node.tutoring.authorisation import QuestionAuthoriser
 from lms_desktop.node.tutoring.dispatcher import MAX_OPEN_QUESTIONS, QuestionDispatcher
 from lms_desktop.node.tutoring.index_sync import IndexSync
 from lms_desktop.node.tutoring.library import CourseLibrary
+from lms_desktop.node.tutoring.model_download import ModelDownload
 from lms_desktop.node.tutoring.model_jobs import ModelJobs
 from lms_desktop.node.tutoring.model_sync import ModelSync
 from lms_desktop.node.tutoring.relay import QuestionRelay
@@ -36,6 +37,7 @@ from lms_desktop.node.tutoring.supervisor import LOADING, WorkerKind, WorkerSupe
 from lms_desktop.node.tutoring.vector_sharing import VectorSharing
 from lms_desktop.protocol import local
 from lms_desktop.protocol.local import TutorState
+from lms_desktop.protocol.models import ModelSetup
 from lms_desktop.protocol.peers import (
     CancelRelayedQuestion,
     GetDocumentStatuses,
@@ -58,7 +60,7 @@ from lms_desktop.protocol.tutor import (
     WorkerReport,
     WorkerState,
 )
-from lms_desktop.school.machines.machines import gpu_host_ids
+from lms_desktop.school.machines.machines import gpu_host_ids, host_gets_model
 from lms_desktop.school.messages.tutor_sources import class_answers_checksum
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.rules import active_rules_version
@@ -115,6 +117,8 @@ class TutorService:
         )
         self._model_sync = ModelSync(folder, transport, self._online_hosts)
         self._model_jobs = ModelJobs(folder, server, self._watch_model)
+        self._model_download = ModelDownload(self._model_jobs)
+        self._gets_model: bool | None = None  # see `MachineUpdate`
         self._class_answers: tuple[int, float] | None = None  # their checksum when last indexed
         self._hosts: tuple[int, ...] = ()
         self._last_seen: dict[int, float] = {}
@@ -156,6 +160,7 @@ class TutorService:
             await asyncio.gather(self._tick_task, return_exceptions=True)
         await cancel_and_wait(self._balance_task)
         await self._model_sync.close()
+        await self._model_download.close()
         await self._model_jobs.cancel()
         await self._index_sync.close()
         await self.relay.close()
@@ -167,6 +172,7 @@ class TutorService:
         if changes & Changes.MACHINES:
             was_host = self.is_host
             self._hosts = tuple(gpu_host_ids(self._db))
+            self._gets_model = host_gets_model(self._db, self.machine)
             if was_host and not self.is_host:
                 self.dispatcher.release_all()
             self._update_desired_worker()
@@ -222,13 +228,14 @@ class TutorService:
         load = self._supervisor.load
         if ready is None:
             state = "down" if self._supervisor.problem else "starting"
-        elif ready.engine == LOADING:
+        elif ready.engine == LOADING or self._is_changing_model:
             state = "starting"
         else:
             state = "indexing" if self._index_sync.is_indexing else "ready"
         courses = tuple(progress for progress in self._index_sync.courses if course in (0, progress.course))
         notes = (
             self._model_sync.status_message,
+            self._model_download.status_message,
             self._supervisor.problem,
             ready.notes if ready else "",
             *self._index_sync.notes(course),
@@ -239,9 +246,30 @@ class TutorService:
         queued = self.dispatcher.open_count - active
         device = ready.device if ready else ""
         report = WorkerState(
-            engine, model, state, queued, active, load.memory, load.speed, courses, message, device
+            engine,
+            model,
+            state,
+            queued,
+            active,
+            load.memory,
+            load.speed,
+            courses,
+            message,
+            device,
+            self._model_setup,
         )
         return at_version(report, active_rules_version(self._db))
+
+    @property
+    def _is_changing_model(self) -> bool:
+        return self.is_host and (self._supervisor.is_restarting or self._model != self._model_sync.selection)
+
+    @property
+    def _model_setup(self) -> ModelSetup:
+        if self._model_download.is_running:
+            return ModelSetup.DOWNLOADING
+        is_undecided = self.is_host and self._gets_model is None and self._model_sync.active is None
+        return ModelSetup.OFFERED if is_undecided and not self._model_sync.may_copy else ModelSetup.NONE
 
     # --- Requests from apps ---
 
@@ -278,7 +306,9 @@ class TutorService:
             (0, 0),
         )
         fields = (state.engine, state.model, state.state, state.queued, *indexed, state.message, machine)
-        return TutorState(location, name, *fields, state.active, state.memory, state.speed, state.device)
+        return TutorState(
+            location, name, *fields, state.active, state.memory, state.speed, state.device, state.model_setup
+        )
 
     async def _read_answer(self, request: local.ReadAnswer) -> tuple[AnswerUpdate, ...]:
         stream = self._stream(request.question_id)
@@ -456,6 +486,15 @@ class TutorService:
             self._supervisor.restart()
             self.dispatcher.paused = False
 
+    def _get_model(self) -> None:
+        """Give a host without a model another host's, or else download one if the administrator agreed."""
+        if self.is_host and self._gets_model is not False:
+            self._model_sync.tick()
+        active = self._model_sync.active if self._gets_model else None
+        self._model_download.tick(
+            is_wanted=bool(self._gets_model) and not self._model_sync.may_copy, active=active
+        )
+
     async def _tick_loop(self) -> None:
         while True:
             try:
@@ -481,9 +520,8 @@ class TutorService:
         ):
             self._balance_task = asyncio.create_task(self._balance())
         self._watch_model()
-        if self.is_host:
-            self._model_sync.tick()
-        elif self._index_sync.has_backlog and self._vectors.embeds_for_school:
+        self._get_model()
+        if not self.is_host and self._index_sync.has_backlog and self._vectors.embeds_for_school:
             self.activate(self._index_sync.take_from_backlog())
         self._update_desired_worker()
         self._index_sync.tick()

@@ -122,6 +122,11 @@ class WorkerSupervisor:
         return self._failed_starts >= MAX_FAILED_STARTS
 
     @property
+    def is_restarting(self) -> bool:
+        """Whether `restart` was called, and the next worker has not been started yet."""
+        return self._restart
+
+    @property
     def pid(self) -> int | None:
         """The current worker's process ID, if any."""
         return self._worker.pid if self._worker is not None else None

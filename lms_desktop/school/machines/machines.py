@@ -50,6 +50,7 @@ from lms_desktop.trust.genesis import FirstMachine
 from lms_desktop.trust.statements import (
     join_statement,
 )
+from lms_desktop.wire import Since
 
 Incarnation = Annotated[bytes, length_range(16)]
 RulesVersion = Annotated[int, Meta(ge=1, le=1_000_000)]
@@ -103,6 +104,10 @@ class MachineUpdate(Command):
     """Rename a machine, change its roles or retire it permanently (administrators).
 
     Fields that are None are left unchanged.
+
+    Attributes:
+        gets_model: Counts only with `gpu_host` true. Whether the host gets a language model by itself if it
+            has none, or None if the administrator was not asked.
     """
 
     machine: Number
@@ -110,6 +115,7 @@ class MachineUpdate(Command):
     storage_node: bool | None
     gpu_host: bool | None
     retire: bool
+    gets_model: Annotated[bool | None, Since(3)] = None
 
 
 class MachineAddress(Command):
@@ -165,7 +171,8 @@ CREATE TABLE IF NOT EXISTS school_machines (
     token INTEGER,
     timestamp INTEGER NOT NULL,
     room INTEGER,
-    expires INTEGER
+    expires INTEGER,
+    gets_model INTEGER
 );
 CREATE INDEX IF NOT EXISTS school_machines_guests ON school_machines (room, expires) WHERE room IS NOT NULL;
 CREATE TABLE IF NOT EXISTS school_former_guests (machine INTEGER PRIMARY KEY, name TEXT NOT NULL);
@@ -449,6 +456,11 @@ def _apply_machine_update(db: Database, command: MachineUpdate, ctx: CommandCont
             "UPDATE school_machines SET storage_confirmed = ? WHERE machine = ?",
             (storage_node, command.machine),
         )
+    if command.gpu_host is not None:
+        db.execute(
+            "UPDATE school_machines SET gets_model = ? WHERE machine = ?",
+            (command.gets_model if gpu_host else None, command.machine),
+        )
     if command.retire:
         retire_machine(db, command.machine)
     changes = Changes.MACHINES
@@ -518,6 +530,7 @@ class MachineRow(FirstMachine, Row):
 
     Attributes:
         storage_confirmed: An administrator chose it as a storage node. False if it took the role by default.
+        gets_model: As in `MachineUpdate`.
         active: False once it is retired.
         rules: The newest rules version that it supports.
         token: The principal that admitted it.
@@ -534,6 +547,7 @@ class MachineRow(FirstMachine, Row):
     token: int | None
     room: int | None
     expires: int | None
+    gets_model: bool | None = None
 
     @property
     def is_guest(self) -> bool:
@@ -642,3 +656,10 @@ def storage_node_ids(db: Database) -> list[int]:
 def gpu_host_ids(db: Database) -> list[int]:
     """Return the IDs of the machines that run the tutor for the cluster."""
     return [machine for (machine,) in db.execute("SELECT machine FROM school_machines WHERE gpu_host")]
+
+
+def host_gets_model(db: Database, machine: int) -> bool | None:
+    """Return a GPU host's `MachineUpdate.gets_model`, or None for any other machine."""
+    sql = "SELECT gets_model FROM school_machines WHERE machine = ? AND gpu_host AND gets_model IS NOT NULL"
+    row = db.execute(sql, (machine,)).fetchone()
+    return bool(row[0]) if row else None

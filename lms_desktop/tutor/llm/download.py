@@ -1,4 +1,4 @@
-"""Looks up and downloads models with huggingface_hub, only ever on an explicit command.
+"""Looks up and downloads models with huggingface_hub, only ever when a user has asked for one.
 
 Files are fetched with the library's `http_get`, because `hf_hub_download` discards an interrupted file and
 schools may have unreliable connections. `HF_ENDPOINT` selects a mirror, and `HF_TOKEN` unlocks gated models.

@@ -22,6 +22,7 @@ from lms_desktop.protocol.peers import RejectedConnection
 from lms_desktop.protocol.tutor import CPU_DEVICE
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.machines.gpu_hosts import GpuHostDialog, ModelOffer
 from lms_desktop.views.machines.lab_picture import REFRESH_INTERVAL_MS, LabView
 from lms_desktop.views.machines.language_models import ModelsDialog
 from lms_desktop.views.machines.machine_dialogs import (
@@ -183,6 +184,7 @@ class MachinesPage(Page):
         self._divergence = Banner("", "danger")
         self._clock = Banner("", "warning")
         self._tutor = Banner("", "warning")
+        self._model_offer = ModelOffer(self, self.context, self.refresh)
         self._upgrade_button = button(
             _("Enable no&w ..."), "machines.upgrade", on_click=self._confirm_upgrade
         )
@@ -214,6 +216,7 @@ class MachinesPage(Page):
             self._repair_button,
             self._clock,
             self._tutor,
+            self._model_offer,
             self._stopped,
             self._outdated,
             self._guest_expiry,
@@ -382,6 +385,7 @@ class MachinesPage(Page):
         self._storage_notice.set_message(overview.storage_notice if self._is_administrator else "")
         self._divergence.set_message(health.warning(LabArea.DIVERGENCE), "danger")
         self._tutor.set_message(_format_tutor_problems(overview), "warning")
+        self._model_offer.show_hosts(overview if self._is_administrator else None)
 
     def _show_update(self, update: UpdateProgress, *, is_current: bool) -> None:
         waiting = _("New features will be enabled once LMS Desktop is updated on: {names}.")
@@ -494,30 +498,23 @@ class MachinesPage(Page):
         ).open()
 
     def _confirm_gpu_host(self, machine: MachineInfo) -> None:
-        enabled = not machine.gpu_host
+        if not machine.gpu_host:
+            GpuHostDialog(self, self.context, machine, self.refresh).open()
+            return
 
         async def work() -> None:
-            await api.set_gpu_host(self.session, machine=machine.machine, enabled=enabled)
+            await api.set_gpu_host(self.session, machine=machine.machine, enabled=False)
             self.refresh()
 
-        text = (
+        prompt = ConfirmPrompt(
+            _("Stop using {name} as a GPU host?").format(name=machine.name),
             _(
-                "It will run the tutor for the whole school, and generate answers if a language model is "
-                "installed. Choose a computer that stays on, ideally with a graphics card."
-            )
-            if enabled
-            else _(
                 "Its tutor will stop. Without a GPU host, students' own computers quote the course "
                 "materials instead."
-            )
+            ),
+            _("&Stop using as GPU host"),
         )
-        title = (
-            _("Use {name} as a GPU host?").format(name=machine.name)
-            if enabled
-            else _("Stop using {name} as a GPU host?").format(name=machine.name)
-        )
-        action = _("&Use as GPU host") if enabled else _("&Stop using as GPU host")
-        confirm(self, "machines.gpu_ask", ConfirmPrompt(title, text, action), self.messages, work)
+        confirm(self, "machines.gpu_ask", prompt, self.messages, work)
 
     def _confirm_remove(self, machine: MachineInfo) -> None:
         def precheck(current: api.MachinesOverview) -> None:

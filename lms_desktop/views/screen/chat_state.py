@@ -12,6 +12,7 @@ from lms_desktop.client.tutor.chat import (
     Chat,
 )
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.protocol.models import ModelSetup
 
 if TYPE_CHECKING:
     from lms_desktop.client.tutor.self_check import SelfCheck
@@ -34,6 +35,9 @@ def tutor_status_label(state: api.TutorState) -> tuple[str, str]:
                 "Tutor {where}: indexing the course ({done} of {total} documents)",
                 state.total,
             ).format(where=where, done=state.done, total=state.total), "warning"
+        case "ready" if state.model_setup is ModelSetup.DOWNLOADING:
+            text = _("Tutor {where}: showing passages until its language model has downloaded")
+            return text.format(where=where), "warning"
         case "ready" if where:
             ready = _("Tutor {where}, with {model}") if state.model else _("Tutor {where}")
             return ready.format(where=where, model=state.model), "success"

@@ -1,4 +1,4 @@
-"""The peak memory of README's `demo --model smollm3`, from an empty model cache to the tutor's answer. Linux.
+"""The peak memory of `demo --model smollm3`, from an empty model cache to the tutor's answer. Linux.
 
 It downloads 6.2 GB (`HF_ENDPOINT` selects a mirror), or a tenth of that with `--quick`, which uses the
 smallest model. Use an environment without torch, as README's command creates it.

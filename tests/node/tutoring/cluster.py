@@ -136,9 +136,9 @@ class TutorCluster:
             will_wait=will_wait,
         ).sign(self.school.cluster_id, key or author.key)
 
-    def set_gpu_host(self, machine: int, enabled: bool = True) -> None:
+    def set_gpu_host(self, machine: int, enabled: bool = True, *, gets_model: bool | None = None) -> None:
         """Propose a change of a machine's GPU host role, without waiting for the commit."""
-        command = MachineUpdate(machine, None, None, enabled, False)
+        command = MachineUpdate(machine, None, None, enabled, False, gets_model)
         envelope = self.school.sign(self.school.admin, command)
         leader = next(node for node in self.nodes.running.values() if node.host.is_leader)
         leader.host.propose(encode_payload(envelope.raw), lambda _: None)

@@ -112,3 +112,15 @@ def test_machine_can_report_new_address(world: World) -> None:
     (row,) = machines.list_machines(world.db)
     assert (row.host, row.port, row.files_port) == ("lab-a.local", 6001, 6002)
     assert row.incarnation == bytes(15) + b"\1"
+
+
+def test_the_choice_of_a_model_lasts_as_long_as_the_gpu_host_role(world: World) -> None:
+    def choose(**changes: Any) -> bool | None:
+        world.accept(ADMIN, _update(MACHINE_A, **changes))
+        return machines.host_gets_model(world.db, MACHINE_A)
+
+    assert choose(gpu_host=True, gets_model=True) is True
+    assert choose(name="Library") is True
+    assert choose(gpu_host=True, gets_model=False) is False
+    assert choose(gpu_host=False, gets_model=True) is None
+    assert choose(gpu_host=True) is None

@@ -67,7 +67,7 @@ from lms_desktop.client.home_access import devices
 from lms_desktop.client.key_sharing.hand_over import hand_over
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.keys.encryption import EXCHANGE, ExchangeContent, create_key_generation, encrypt_item
-from lms_desktop.client.machines import machines, setup
+from lms_desktop.client.machines import gpu_hosts, machines, setup
 from lms_desktop.client.messages import sending, threads
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.people import people, recovery_kit
@@ -903,6 +903,8 @@ class Story:
             await other.restart()
             await setup.join_school(other.link, provisioning=file, timeout_s=lab.WAIT_S)
             machine = (await other.link.hello()).machine or 0
+        if gpu_hosts.can_give_model(admin):
+            await machines.set_gpu_host(admin, machine=machine, enabled=True, gets_model=True)
         await machines.remove_machine(admin, machine=machine)
         token = max(row.token for row in await machines.list_provisioning_tokens(admin))
         await machines.revoke_provisioning_token(admin, token=token)

@@ -10,10 +10,12 @@ from PySide6.QtCore import QDateTime, QTimeZone
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.formatting import to_local
 from lms_desktop.client.machines import machines as machines_api
+from lms_desktop.client.machines.machines import set_gpu_host
 from lms_desktop.client.tutor import conversations as conversations_api
 from lms_desktop.client.tutor.exchanges import AnswerStatus
 from lms_desktop.protocol.local import MachineInfo, TutorState
 from lms_desktop.protocol.question_lists import read_questions
+from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.tutor.tutor import TutorMode
 from lms_desktop.views.machines.machines import tutor_badge
 from lms_desktop.views.screen.page import Route
@@ -208,6 +210,24 @@ def test_computers_page_shows_each_tutors_device(open_app) -> None:
     ines.open_tab("machines.tabs", "Tutors")
     model = ines.find("machines.tutors").model()
     assert [model.index(row, 2).data() for row in range(3)] == ["NVIDIA GeForce RTX 4060 Ti", "CPU", ""]
+
+
+def test_an_earlier_host_is_offered_a_model_until_the_administrator_decides(open_app) -> None:
+    ines: Actor = open_app("A").sign_in("ines")
+    session = ines.window.session
+    number = ines.run(session.link.hello()).machine
+    ines.run(set_gpu_host(session, machine=number, enabled=True))
+    ines.window.shell.navigate(Route("machines"))
+    ines.wait_until(lambda: "A has no language model" in ines.visible_text())
+
+    ines.press("machines.offer_model")
+    dialog = ines.dialog("machines.gpu_ask")
+    assert "1.9 GB" in ines.visible_text(dialog)
+    dialog.gets_model.click()
+    ines.press("machines.gpu_ask.ok", settle=False)
+    ines.reauthenticate()
+    ines.wait_until(lambda: "has no language model" not in ines.visible_text())
+    assert ines.run(session.query(list_machines))[0].gets_model is False
 
 
 def machine(*, online: bool = True, gpu_host: bool = True) -> MachineInfo:

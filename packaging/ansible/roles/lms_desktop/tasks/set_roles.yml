@@ -34,7 +34,8 @@
     - name: Set the roles of the inventory
       ansible.builtin.import_tasks: as_administrator.yml
       vars:
-        lms_desktop_arguments:
+        lms_desktop_arguments: "{{ role_arguments + (lms_desktop_download_model | bool | ternary([], ['--no-model'])) }}"
+        role_arguments:
           - set
           - id:{{ member.id }}
           - --storage={{ lms_desktop_is_storage | ternary('on', 'off') }}
