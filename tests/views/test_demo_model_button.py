@@ -85,6 +85,17 @@ def test_by_default_the_model_is_added_without_a_click(
     assert card.tour_tip == ""
 
 
+def test_by_default_a_failed_download_is_repeated_without_a_click(
+    qtbot, run: Runner, stopped_school: DemoSchool, hub: Mirror, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("lms_desktop.demo.launcher.model_button.FIRST_RETRY_DELAY_MS", 300)
+    hub.status = 503
+    card = show_card(qtbot, run, stopped_school, model=REPOSITORY, adds_model=True)
+    run.until(lambda: "tries again by itself" in card.text.text())
+    hub.status = 200
+    run.until(lambda: "is added" in card.text.text())
+
+
 def test_the_model_is_added_with_progress_after_a_cancelled_download(
     qtbot, run: Runner, stopped_school: DemoSchool, hub: Mirror, modules: Path
 ) -> None:

@@ -6,7 +6,7 @@ import asyncio
 from functools import partial
 from typing import Final
 
-from PySide6.QtCore import Qt
+from PySide6.QtCore import Qt, QTimer
 from PySide6.QtWidgets import QProgressBar
 
 from lms_desktop.client.formatting import format_size
@@ -23,6 +23,8 @@ from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import TaskScope
 
 PROGRESS_STEPS: Final = 1000
+FIRST_RETRY_DELAY_MS: Final = 30_000
+MAX_RETRY_DELAY_MS: Final = 600_000
 LOOK_UP_TASK: Final = "look up model"
 ADD_TASK: Final = "add model"
 ENCODER_TASK: Final = "encoder"
@@ -44,6 +46,9 @@ class ModelCard(Card):
         self._adding: asyncio.Task[None] | None = None
         self._offers_fallback = False
         self._adds_by_itself = options.adds_model
+        self._retry_delay_ms = FIRST_RETRY_DELAY_MS
+        self._retry = QTimer(self, singleShot=True)
+        self._retry.timeout.connect(self._begin)
         self.text = label("", "muted", wrap=True, selectable=True)
         self.text.setMinimumHeight(3 * self.fontMetrics().lineSpacing() + 2)
         self.text.setAlignment(Qt.AlignmentFlag.AlignTop)
@@ -117,7 +122,12 @@ class ModelCard(Card):
     def _on_click(self) -> None:
         if self._adding is not None:
             self._adding.cancel()
-        elif self._option is None:
+        else:
+            self._begin()
+
+    def _begin(self) -> None:
+        self._retry.stop()
+        if self._option is None:
             self.look_up()
         else:
             self._start_adding(self._option)
@@ -186,6 +196,11 @@ class ModelCard(Card):
             self._offers_fallback = True
             relabel(self.button, _("Download the original"))
             self._say(error.message, "warning")
+        elif self._adds_by_itself:
+            text = _("The language model was not added. {error} The demo tries again by itself.")
+            self._say(text.format(error=error), "warning")
+            self._retry.start(self._retry_delay_ms)
+            self._retry_delay_ms = min(2 * self._retry_delay_ms, MAX_RETRY_DELAY_MS)
         else:
             self._say(_("The language model was not added. {error}").format(error=error), "danger")
         return True
