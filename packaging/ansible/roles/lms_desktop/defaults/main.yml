@@ -7,7 +7,8 @@ lms_desktop_architecture: amd64
 lms_desktop_package_folder: "{{ playbook_dir }}/.."
 # Add-ons for this host: lms-desktop-gpu, or none.
 lms_desktop_addons: []
-# Whether a host that joins lms_gpu_hosts downloads the language model SmolLM3 (1.9 GB) from Hugging Face.
+# Whether a host that joins lms_gpu_hosts downloads the language model SmolLM3 from Hugging Face.
+# That is 1.9 GB, or 6.2 GB with the GPU add-on and a graphics card that holds it.
 lms_desktop_download_model: true
 
 # An administrator of the school. Needed only to join or remove a computer, or to change its roles.
