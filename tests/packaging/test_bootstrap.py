@@ -227,16 +227,21 @@ def test_free_threaded_python_is_rejected(bootstrap: ModuleType, monkeypatch: py
 
 
 @pytest.mark.parametrize(
-    ("system", "machine", "has_wheel"),
+    ("package", "system", "machine", "has_wheel"),
     [
-        ("linux", "x86_64", True),
-        ("linux", "aarch64", False),
-        ("win32", "AMD64", True),
-        ("darwin", "arm64", True),
+        ("office2pdf", "linux", "x86_64", True),
+        ("office2pdf", "linux", "aarch64", False),
+        ("office2pdf", "win32", "AMD64", True),
+        ("office2pdf", "darwin", "arm64", True),
+        ("xllamacpp", "linux", "x86_64", True),
+        ("xllamacpp", "win32", "AMD64", True),
+        ("xllamacpp", "win32", "ARM64", False),
     ],
 )
-def test_office2pdf_is_required_only_where_it_has_a_wheel(system: str, machine: str, has_wheel: bool) -> None:
-    (marker,) = (Requirement(text).marker for text in METADATA["dependencies"] if "office2pdf" in text)
+def test_a_package_is_required_only_where_it_has_a_wheel(
+    package: str, system: str, machine: str, has_wheel: bool
+) -> None:
+    (marker,) = (Requirement(text).marker for text in METADATA["dependencies"] if package in text)
     assert marker is not None
     assert marker.evaluate({"sys_platform": system, "platform_machine": machine}) == has_wheel
 

@@ -16,7 +16,9 @@ from lms_desktop.tutor.llm.model_store import ModelError
 from lms_desktop.tutor.llm.transformers_backend import load_on_best_device
 
 MAX_PROMPT_CACHE_BYTES: Final = 4 << 30
-NO_LLAMA: Final = N_("llama.cpp is missing from this installation. Install LMS Desktop again.")
+NO_LLAMA: Final = N_(
+    "llama.cpp is missing from this installation. Install LMS Desktop again, or use a model server."
+)
 NO_GPU_ADDON: Final = N_(
     "the GPU add-on is not installed. Install lms-desktop-gpu for this version of LMS Desktop, or run this "
     'in the source folder: pip install ".[gpu]"'
