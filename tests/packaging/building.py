@@ -29,3 +29,16 @@ def build(*arguments: str) -> Path:
     result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=BUILD_TIMEOUT_S)
     assert result.returncode == 0, result.stdout + result.stderr
     return Path(result.stdout.splitlines()[-1])
+
+
+def write_placeholder_addon(name: str, package: Path, staging: Path) -> Path:
+    """Package the files in `staging` beside `package`. Like a real add-on, it needs exactly that version."""
+    _, version, architecture = package.stem.split("_")
+    (staging / "DEBIAN").mkdir(parents=True)
+    (staging / "DEBIAN" / "control").write_text(
+        f"Package: {name}\nVersion: {version}\nArchitecture: {architecture}\n"
+        f"Depends: lms-desktop (= {version})\nMaintainer: Tests <root@localhost>\nDescription: placeholder\n"
+    )
+    addon = package.with_name(f"{name}_{version}_{architecture}.deb")
+    subprocess.run(["dpkg-deb", "--build", staging, addon], check=True, capture_output=True)
+    return addon

@@ -4,7 +4,6 @@ import base64
 import json
 import re
 import shutil
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -14,7 +13,7 @@ import release
 from lms_desktop import __version__
 from lms_desktop.demo.school import ADMINISTRATOR
 from tests.packaging.booted_computer import USER
-from tests.packaging.building import BUILD_MARKS, build
+from tests.packaging.building import BUILD_MARKS, build, write_placeholder_addon
 from tests.packaging.managed_lab import HOSTS, MACHINES, PLAYBOOKS, ManagedLab, changed_hosts, managed_lab
 from tests.packaging.overlay_root import skip_reason
 from tests.support.machines.network import REQUIREMENTS, can_use_namespaces
@@ -45,21 +44,10 @@ def lab(tmp_path: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Ma
     files.chmod(0o755)
     for revision in ("1", "2"):
         package = Path(shutil.move(build("deb", "--revision", revision), files))
-        write_placeholder_addon(package, tmp_path_factory.mktemp("addon"))
+        write_placeholder_addon(ADDON, package, tmp_path_factory.mktemp("addon"))
     release.write_ansible(files)
     with managed_lab(tmp_path, files) as lab:
         yield lab
-
-
-def write_placeholder_addon(package: Path, staging: Path) -> None:
-    """Write an empty add-on beside the package. Like the real one, it needs exactly that version."""
-    _, version, architecture = package.stem.split("_")
-    (staging / "DEBIAN").mkdir()
-    (staging / "DEBIAN" / "control").write_text(
-        f"Package: {ADDON}\nVersion: {version}\nArchitecture: {architecture}\n"
-        f"Depends: lms-desktop (= {version})\nMaintainer: Tests <root@localhost>\nDescription: placeholder\n"
-    )
-    subprocess.run(["dpkg-deb", "--build", staging, package.parent], check=True, capture_output=True)
 
 
 def test_ansible_deploys_a_lab_and_replaces_the_storage_computer_that_prometheus_reports(

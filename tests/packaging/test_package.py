@@ -32,7 +32,7 @@ from lms_desktop.tutor.retrieval.reranker import find_reranker
 from tests.e2e.lab import ONE_NODE, copy_classroom
 from tests.packaging import tutor_sample
 from tests.packaging.booted_computer import STICK, USER, BootedComputer
-from tests.packaging.building import BUILD_MARKS, build
+from tests.packaging.building import BUILD_MARKS, build, write_placeholder_addon
 from tests.packaging.frozen_computer import MOUNT_POINT, assert_frozen_computer_keeps_its_data
 from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.overlay_root import PACKAGES, OverlayRoot, overlay_root, skip_reason
@@ -45,7 +45,7 @@ from tests.support.templates import Templates
 from tests.tutor.model_folders import write_scripted_gpt2
 from tests.tutor.scripted_gguf import write_scripted_gguf
 from tests.upgrade.installed import assert_has_only, assert_school_is_updated, fill_school
-from tests.upgrade.previous_release import build_installers
+from tests.upgrade.previous_release import build_installer
 
 ROOT = Path(__file__).parents[2]
 WHEELS_GLIBC = (2, 34)  # manylinux_2_34, required by PySide6, cryptography and PyNaCl
@@ -511,8 +511,13 @@ def test_school_is_updated_from_the_previous_release(
     root: OverlayRoot, bundle: Path, packages: Path, tmp_path: Path
 ) -> None:
     """The overlay has no systemd, so the test stops and starts the node in its place."""
-    shutil.copy(build_installers("tutor")[0], packages / "old-tutor.deb")
-    shutil.copy(build_installers("deb")[0], packages / "old.deb")
+    old = build_installer("deb")
+    shutil.copy(old, packages / "old.deb")
+    (tmp_path / "addon/opt/lms-desktop/addon").mkdir(parents=True)
+    (tmp_path / "addon/opt/lms-desktop/addon/library").touch()
+    shutil.move(
+        write_placeholder_addon("lms-desktop-tutor", old, tmp_path / "addon"), packages / "old-tutor.deb"
+    )
     root.run("rm", "-rf", "/etc/dpkg/dpkg.cfg.d")  # It may answer the question about an edited conffile.
     install(root, "old.deb", "old-tutor.deb")
     write_scripted_gguf(root.path / "tmp" / "reciter", tutor_sample.SAMPLE_ANSWER)

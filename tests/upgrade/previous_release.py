@@ -34,8 +34,8 @@ def _unpack() -> None:
     marker.touch()
 
 
-def build_installers(command: str) -> list[Path]:
-    """Return what its `packaging/build.py COMMAND` builds, the app first. It runs once per commit."""
+def build_installer(command: str) -> Path:
+    """Return what its `packaging/build.py COMMAND` builds. It runs once per commit."""
     output = BUILD_FOLDER / "build"
     log = output / f"{command}.log"
     _unpack()
@@ -45,5 +45,4 @@ def build_installers(command: str) -> list[Path]:
         # -S hides our packages, so the script sets up a .venv with that release's versions and models.
         script = (sys.executable, "-S", "packaging/build.py", command)
         log.write_bytes(subprocess.check_output(script, cwd=BUILD_FOLDER, env=environment(BUILD_FOLDER)))
-    lines = log.read_text("utf-8").splitlines()
-    return [output / Path(line).name for line in lines if line.endswith((".deb", ".msi"))]
+    return output / Path(log.read_text("utf-8").splitlines()[-1]).name

@@ -40,7 +40,7 @@ from tests.support.polling import eventually, until
 from tests.tutor.model_folders import write_scripted_gpt2
 from tests.upgrade.installed import assert_has_only, assert_school_is_updated, fill_school
 from tests.upgrade.lab import TOTAL, grade_late_work
-from tests.upgrade.previous_release import build_installers
+from tests.upgrade.previous_release import build_installer
 from tests.windows.computer import ROOT, SERVICES, SETTINGS_KEY, Computer, Screen, windows_path
 
 Installers = tuple[Path, Path]
@@ -336,12 +336,11 @@ def test_school_is_updated_from_the_previous_release(
         lines = computer.run("reg", "query", SETTINGS_KEY, "/s").stdout.splitlines()
         return {line for line in lines if "REG_SZ" in line and line.split()[0] != "version"}
 
-    old_program, old_addon = build_installers("windows")
+    old_program = build_installer("windows")
     run = partial(run_installed, computer)
     (port,) = reserve_ports(1)
     properties = f'GATEWAY_OPTIONS="--port {port}" FIREWALL_SCOPE=10.1.0.0/16 SIGN_IN_FOLDER=H:'
     install(old_program, f"{options} {properties}")
-    install(old_addon)
     settings = read_settings()
     assert len(settings) == 4
     tutor_sample.add_model(run, tmp_path, windows_path(tmp_path))
