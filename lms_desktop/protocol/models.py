@@ -79,7 +79,7 @@ class ModelInventory(Record, tag=True):
     gpu_memory: int
     free_disk: int
     holds_conversations: Annotated[bool, Since(2)] = False
-    why_no_model: Text = ""
+    why_no_model: Annotated[Text, Since(3)] = ""
 
 
 class ModelProgress(Record, tag=True):
