@@ -31,6 +31,7 @@ MODULES = {
     "computers_off": "cluster.computers_off",
     "conversations": "tutor.conversations",
     "demo": "startup.demo",
+    "demo_answer": "startup.demo_answer",
     "exam": "classroom.exam",
     "failover": "cluster.failover",
     "gateway": "web.gateway",
