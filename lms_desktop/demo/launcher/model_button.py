@@ -25,8 +25,8 @@ from lms_desktop.views.widgets.tasks import TaskScope
 PROGRESS_STEPS: Final = 1000
 FIRST_RETRY_DELAY_MS: Final = 30_000
 MAX_RETRY_DELAY_MS: Final = 600_000
-LOOK_UP_TASK: Final = "look up model"
-ADD_TASK: Final = "add model"
+LOOK_UP_TASK: Final = "model_look_up"
+ADD_TASK: Final = "model_add"
 ENCODER_TASK: Final = "encoder"
 OFFER: Final = N_(
     "The tutor quotes the course. With a language model it also writes answers, on this computer. You can "
