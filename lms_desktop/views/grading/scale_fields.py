@@ -3,12 +3,13 @@
 from collections.abc import Sequence
 
 from PySide6.QtCore import Signal
-from PySide6.QtWidgets import QLabel, QLineEdit, QWidget
+from PySide6.QtWidgets import QLabel, QWidget
 
 from lms_desktop.client.grading.offline.column_scales import ColumnScale
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import FramelessScrollArea, hbox, label, named, wrap_layout
+from lms_desktop.views.widgets.composition import LineEdit
 
 FIELD_WIDTH = 80  # pixels
 MAX_TITLE_LENGTH = 24
@@ -23,9 +24,9 @@ class ScaleFields(FramelessScrollArea):
     def __init__(self, prefix: str) -> None:
         super().__init__(QWidget())
         self._prefix = prefix
-        self._fields: dict[tuple[int, str], QLineEdit] = {}
+        self._fields: dict[tuple[int, str], LineEdit] = {}
         self.setWidgetResizable(True)
-        self.setFixedHeight(QLineEdit().sizeHint().height() + 30)
+        self.setFixedHeight(LineEdit().sizeHint().height() + 30)
 
     def show_scales(self, scales: Sequence[ColumnScale], typed: dict[int, str]) -> None:
         """Show each column's maximum, or what the user typed for it."""
@@ -45,9 +46,9 @@ class ScaleFields(FramelessScrollArea):
                 field.setText(text)
             field.setPlaceholderText(_("Required") if scale.is_missing else _("By row"))
 
-    def _make_field(self, column: int, title: str) -> QLineEdit:
+    def _make_field(self, column: int, title: str) -> LineEdit:
         name = _("“{title}” is out of").format(title=title)
-        field = named(QLineEdit(), f"{self._prefix}.out_of.{column}", name)
+        field = named(LineEdit(), f"{self._prefix}.out_of.{column}", name)
         field.setFixedWidth(FIELD_WIDTH)
         field.textEdited.connect(lambda text: self.edited.emit(column, text))
         return field
