@@ -308,7 +308,7 @@ async def test_typed_work_can_be_checked(classroom: Classroom) -> None:
         await tab.open(f"tutor/{classroom.course}")
         await tab.run(tab.find("input"), text="52 - 37 = 25")
         await tab.press("Check my work")
-        await tab.wait_for("The first mistake that I found is in “52 - 37 = 25”")
+        await tab.wait_for("I read this line as “52 - 37 = 25”")
         await tab.wait_for("does not follow")
 
 

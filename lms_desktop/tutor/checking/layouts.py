@@ -5,6 +5,8 @@ decides which: the working is checked in each reading. Every reading keeps the l
 """
 
 import re
+from collections.abc import Iterator
+from itertools import product
 from typing import Final
 
 _MARGIN_NOTE: Final = re.compile(
@@ -17,16 +19,22 @@ _MARGIN_NOTE: Final = re.compile(
 )
 _LABEL: Final = re.compile(r"^ *(?:\w{1,2}[-–] |\(\d\)(?=\w)|=(?=.*[a-z].*=))", re.MULTILINE)
 """An exercise's number, or an equals sign that is used as an arrow before an equation."""
-_DASH_BEFORE_WORD: Final = re.compile(r"^- [^\W\d]{3}", re.MULTILINE)
+_BULLET: Final = re.compile(r"^ *[-–—] +(.*)", re.MULTILINE)
+_PROBLEM_NUMBER: Final = re.compile(r"^ *\(?\d{1,2}[.):] +(?!\w+ *= *-?[\d.,/]+ *$)(?=.*=)", re.MULTILINE)
+"""A line's number, unless the line only gives a value, which cannot be a new problem."""
+_FLATTENED_POWER: Final = re.compile(r"(?<![\d.,^])(?:(10)([-−]?\d\d?)|(\d+(?:[.,]\d+)?)([23]))(?!\d|[.,]\d)")
+_MAX_POWERS: Final = 4  # in one step; each doubles the number of readings
+_NUMBER: Final = re.compile(r"\d+(?:[.,]\d+)*")
+_BINARY: Final = re.compile(r"[01]{1,64}")
 _DOT_AFTER_DIGIT: Final = re.compile(r"(?<=\d)\.(?=\d| \()|(?<=[-+=(] \d)\. (?=\d)")
 _DECIMAL_POINT: Final = re.compile(r"\b0\.\d|= *-?\d+\.\d+\D*\Z")
 """Shows that dots are decimal points: one follows a zero, or is in the final result."""
 
 
 def list_layouts(text: str) -> list[str]:
-    """Return the text as written, followed by its other readings. There are at most 16 in all."""
+    """Return the text as written, followed by its other readings. There are at most 64 in all."""
     layouts = [text]
-    for rewrite in (_without_labels, _with_dots_as_products):
+    for rewrite in (_without_bullets, _without_labels, _as_separate_problems, _with_dots_as_products):
         layouts += [rewrite(layout) for layout in layouts]
     # A step involves two neighbouring lines, of which only one may have a note.
     for parity in (0, 1):
@@ -34,10 +42,35 @@ def list_layouts(text: str) -> list[str]:
     return list(dict.fromkeys(layouts))
 
 
+def list_notations(step: str) -> Iterator[str]:
+    """Yield what a calculation may mean if it is in binary, or if pasting has turned 5² into 52."""
+    if all(_BINARY.fullmatch(number) for number in _NUMBER.findall(step)):
+        yield _NUMBER.sub(lambda number: str(int(number[0], 2)), step)
+    powers = list(_FLATTENED_POWER.finditer(step))[:_MAX_POWERS]
+    for choices in product((True, False), repeat=len(powers)):
+        reading = step
+        for power, is_power in zip(reversed(powers), choices, strict=True):
+            if is_power:
+                exponent = power.start(2 if power[2] else 4)
+                reading = f"{reading[:exponent]}^{reading[exponent:]}"
+        if reading != step:
+            yield reading
+
+
+def _without_bullets(text: str) -> str:
+    """Remove leading dashes. A single one before arithmetic is left to the reader, which doubts it."""
+    items = _BULLET.findall(text)
+    is_list = len(items) > 1 or any(char.isalpha() for item in items for char in item)
+    return _BULLET.sub(r"\1", text) if is_list else text
+
+
 def _without_labels(text: str) -> str:
-    if _DASH_BEFORE_WORD.search(text):  # the other leading dashes may be bullets too
-        text = re.sub(r"(?m)^- ", "", text)
     return _LABEL.sub("", text)
+
+
+def _as_separate_problems(text: str) -> str:
+    """Read numbered lines as problems, rather than as the steps of one. A letter always starts a problem."""
+    return _PROBLEM_NUMBER.sub("a) ", text)
 
 
 def _with_dots_as_products(text: str) -> str:

@@ -12,7 +12,7 @@ from lms_desktop.trust.tutor_messages import MAX_READING_LENGTH, CheckedLine, Li
 from lms_desktop.tutor.checking.algebra import check_algebra
 from lms_desktop.tutor.checking.arithmetic import check_arithmetic, with_percentage
 from lms_desktop.tutor.checking.findings import StepFinding, StepResult
-from lms_desktop.tutor.checking.layouts import list_layouts
+from lms_desktop.tutor.checking.layouts import list_layouts, list_notations
 from lms_desktop.tutor.checking.mistakes import Mistake
 from lms_desktop.tutor.checking.reading import (
     Equality,
@@ -74,7 +74,7 @@ def review_work(text: str, *, allows_algebra: bool = True, locale: Locale = NO_L
     """Check the steps in a text, in order. Names and given values, such as `mass = 60 g`, are not steps.
 
     The result describes the layout in which most steps hold. A step is wrong only if its line is wrong in
-    every layout.
+    every layout, and in every notation.
 
     If the last step holds, any later text with another number is added as an `UNCHECKED` step, so that the
     verdict does not seem to confirm a conclusion such as "so it is 84".
@@ -102,12 +102,23 @@ def review_work(text: str, *, allows_algebra: bool = True, locale: Locale = NO_L
     steps = []
     for index in sorted(findings):
         part = best.parts[index]
-        if findings[index].result.is_wrong and part.line not in wrong_lines:
+        is_algebra = isinstance(part, Equality) and _is_algebra(part)
+        if findings[index].result.is_wrong and (
+            part.line not in wrong_lines or (not is_algebra and _holds_in_another_notation(part.text, locale))
+        ):
             findings[index] = StepFinding(StepResult.UNCHECKED)
         finding = findings[index]
-        is_algebra = isinstance(part, Equality) and _is_algebra(part)
         steps.append(CheckedStep(part.text, part.line, is_algebra, finding.result, finding.mistake))
     return WorkReview(steps, _describe_lines(text, best._replace(findings=findings), locale))
+
+
+def _holds_in_another_notation(step: str, locale: Locale) -> bool:
+    """Such a step is not confirmed either, because a wrong result can fit another notation by chance."""
+    for notation in list_notations(step):
+        findings = _check_reading(notation, False, locale).findings
+        if findings and all(finding.result.is_confirmed for finding in findings.values()):
+            return True
+    return False
 
 
 def _describe_lines(text: str, reading: _Reading, locale: Locale) -> list[CheckedLine]:

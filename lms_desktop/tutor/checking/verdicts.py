@@ -78,7 +78,7 @@ def _describe_wrong(step: CheckedStep) -> Text:
             )
         case StepResult.NOT_IMPLIED:
             return translatable(
-                "The first mistake that I found is in {step}: it does not follow from the earlier equations.",
+                "I read this line as {step}, which does not follow from the earlier equations.",
                 step=quote,
             )
         case StepResult.LOST_ROOT:
@@ -86,7 +86,7 @@ def _describe_wrong(step: CheckedStep) -> Text:
                 "{step} loses a solution. That is a mistake unless the question rules it out.", step=quote
             )
     return translatable(
-        "The first mistake that I found is in {step}: the two sides are not equal.", step=quote
+        "I read this line as {step}, which does not follow: the two sides are not equal.", step=quote
     )
 
 

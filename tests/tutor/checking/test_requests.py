@@ -89,11 +89,11 @@ def tutor(course: IndexedCourse) -> WorkTutor:
 @pytest.mark.parametrize(
     ("text", "expected"),
     [
-        ("is this right? P(A and B) = 0.5 * 0.4 = 0.9", "mistake"),
+        ("is this right? P(A and B) = 0.5 * 0.4 = 0.9", "does not follow"),
         ("check my answer: density = 60/20 = 3", "The arithmetic holds"),
         (NEITHER, "cannot tell whether your method"),
         ("2x + 3 = 7\n2x = 10\nx = 5", "without changing its sign"),
-        ("First 3 * 4 = 12 eggs, then 12 - 5 = 8 are left.", "mistake"),
+        ("First 3 * 4 = 12 eggs, then 12 - 5 = 8 are left.", "does not follow"),
         ("Mon calcul est-il bon ? 2,5 × 4 = 100", "decimal point"),
     ],
 )
@@ -163,7 +163,7 @@ def test_question_with_equalities_is_answered_as_usual(tutor: WorkTutor, text: s
 
 @pytest.mark.parametrize("text", ["3x + 1 = 10\n3x = 11", "1/3 + 1/10 = 2/13"])
 def test_bare_mathematics_gets_no_quotes(tutor: WorkTutor, text: str) -> None:
-    assert "mistake" in tutor.ask(text).work_check
+    assert "does not follow" in tutor.ask(text).work_check
     assert not tutor.has_quotes
 
 

@@ -165,7 +165,42 @@ def test_first_wrong_step_is_found_and_explained(work: str, step: str, mistake: 
     assert wrong is not None
     assert wrong.text.endswith(step)
     assert wrong.mistake is mistake
-    assert "mistake" in verdict(work)
+    assert verdict(work).startswith(("I read this line as", "If "))
+
+
+@pytest.mark.parametrize(
+    "work",
+    [
+        "Solve 2x + 3 = 11\n- 2x = 8\n- x = 4",
+        "Solve 2x = 8\n- x = 4",
+        "– 20 / 4 = 5\n– 5 + 3 = 8",
+        "area = 3.14 × 52 = 78.5",
+        "32 + 42 = 52",
+        "43 - 12 = 52",
+        "2.5 x 103 = 2500",
+        "4 x 10-2 = 0.04",
+        "(x + 1)2 = x2 + 2x + 1",
+        "x2 = 9\nx = 3",
+        "1. 3x = 12\n2. x + 5 = 11",
+        "1) 3x = 12\nx = 4\n2) x + 5 = 11\nx = 6",
+        "1011 + 0110 = 10001",
+    ],
+)
+def test_bullets_pasted_powers_numbered_problems_and_binary_are_not_called_wrong(work: str) -> None:
+    assert first_wrong(work) is None
+
+
+@pytest.mark.parametrize(
+    "work",
+    [
+        "Solve 2x + 3 = 11\n- 2x = 14\n- x = 7",
+        "3.14 × 52 = 80.5",
+        "1. 3x = 12\n2. x = 5",
+        "1011 + 0110 = 1111",
+    ],
+)
+def test_work_that_is_wrong_in_every_reading_is_still_found(work: str) -> None:
+    assert first_wrong(work) is not None
 
 
 @pytest.mark.parametrize(("work", "step"), [("x^2 = 9\nx = -3", "x = -3"), ("x² = 5x\nx = 5", "x = 5")])

@@ -21,7 +21,7 @@ def test_wrong_calculation_is_pointed_out_and_saved(mia: Actor, school, run) -> 
     assert not page._check_action.isEnabled()
     page.composer.setPlainText("2x + 3 = 11\n2x = 14\nx = 7")
     mia.choose_menu_item("ask.actions", "ask.check")
-    mia.wait_for_text("The first mistake that I found is in “2x = 14” (line 2)")
+    mia.wait_for_text("I read this line as “2x = 14” (line 2)")
     mia.wait_for_text("without changing its sign")
     mia.wait_until(lambda: not page._chat.is_running)
     mia.settle()
