@@ -63,10 +63,18 @@ class _SharingPrompt(SharingReview):
         texts += [each.describe(as_list=True) for each in shared]
         dialog.add(*(label(text, wrap=True, selectable=True) for text in texts))
         dialog.setAccessibleDescription(" ".join(texts))
-        if all(each.other.is_revealed for each in shared):
+        has_revealed = any(each.other.is_revealed and each.questions for each in shared)
+        has_unrevealed = any(not each.other.is_revealed for each in shared)
+        if has_revealed and has_unrevealed:
+            option = _("Leave revealed questions out of this quiz, and the others out of practice")
+        elif has_revealed:
+            option = _("Leave them out of this quiz")
+        elif has_unrevealed:
+            option = _("Leave them out of practice")
+        else:
             await dialog.ask()
             return True
-        return await _ask_with_option(dialog, "shared_questions.leave_out", _("Leave them out of practice"))
+        return await _ask_with_option(dialog, "shared_questions.leave_out", option)
 
 
 class QuizEditor(CourseworkEditor):

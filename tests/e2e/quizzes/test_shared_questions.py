@@ -35,6 +35,7 @@ from tests.support.templates import Templates
 
 PERU = QuizItem("Capital of Peru?", ShortAnswer(answers(Lima=100)), category="Exam")
 MALI = QuizItem("Capital of Mali?", ShortAnswer(answers(Bamako=100)))
+CHAD = QuizItem("Capital of Chad?", ShortAnswer(answers(Ndjamena=100)), category="Exam")
 PRACTICE = QuizSettings(practice=True)
 FINAL = QuizDraft("Final", plan=QuizPlan((RandomDraw("Exam"),), EXAM))
 REVISION = QuizDraft("Revision", plan=QuizPlan((RandomDraw("", 2),), PRACTICE))
@@ -111,11 +112,32 @@ async def test_an_exam_takes_its_questions_out_of_scheduled_practice(classroom: 
 
 
 @async_test
+async def test_an_exam_leaves_out_the_questions_that_practice_has_revealed(classroom: Classroom) -> None:
+    async def questions(title: str) -> set[str]:
+        quiz = await publishing.load_quiz(bank.session, (await find(bank, title)).record)
+        return {
+            each.text for each in (await publishing.load_staff_questions(bank.session, quiz)).content.prompts
+        }
+
+    bank, _secret = await fill_bank(classroom)
+    await publish(bank, REVISION)
+    with pytest.raises(InvalidInputError, match="leaves no questions"):
+        await publish(bank, FINAL)
+
+    await bank.add([CHAD])
+    assert "left out of “Final”" in await publish(bank, FINAL)
+    assert await questions("Final") == {CHAD.text}
+    await publish_quiz_draft(bank, random_id(), replace(FINAL, title="Kept"), review=KeepSharedQuestions())
+    assert await questions("Kept") == {PERU.text, CHAD.text}
+
+
+@async_test
 async def test_the_author_is_told_of_revealed_answers_even_after_deleting_the_quiz(
     classroom: Classroom,
 ) -> None:
-    bank, _secret = await fill_bank(classroom)
+    bank, secret = await fill_bank(classroom)
     await publish(bank, REVISION)
+    await bank.add([CHAD])
     warning = "“Revision” has already revealed the answers to: “Capital of Peru?”."
     assert warning in await publish(bank, FINAL)
     plan = await load_plan(bank.session, bank.course)
@@ -127,7 +149,7 @@ async def test_the_author_is_told_of_revealed_answers_even_after_deleting_the_qu
     await publish_quiz_draft(
         bank,
         practice.plan_id,
-        practice.quiz_draft.content,
+        replace(practice.quiz_draft.content, plan=QuizPlan((FixedQuestion(secret),), PRACTICE)),
         publish_at=await bank.session.now_ms() + HOUR,
         review=KeepSharedQuestions(),
     )
@@ -190,6 +212,7 @@ def test_the_author_is_told_of_practice_that_waits_in_the_outbox(templates: Temp
         for node in room.school.nodes[1:]:
             node.stop()
         await publish(bank, REVISION)
+        await bank.add([CHAD])
         assert "“Revision” has already revealed" in await publish(bank, FINAL)
 
     with copy_classroom(templates, THREE_NODES) as room:

@@ -1,7 +1,9 @@
 """Finds the questions that a practice quiz shares with the graded quizzes of its course.
 
 Publishing a practice quiz gives students' computers the key of every question that it can draw, and nothing
-can take that back. Each publication of a quiz is therefore compared with the quizzes of the other kind.
+can take that back. Each publication of a quiz is therefore compared with the quizzes of the other kind. By
+default, shared questions are left out of practice while there is time, and after that out of the graded quiz.
+Hiding them from published practice would tell students which they are.
 
 A published or scheduled quiz has its own copy of its questions, which is compared instead of today's bank.
 """
@@ -102,10 +104,9 @@ class SharedQuestions:
         names = [f"“{item.title}”" for item in items[:_MAX_NAMED]]
         if len(items) > _MAX_NAMED:
             names[-1] = _("{name} and {n} more").format(name=names[-1], n=len(items) - _MAX_NAMED)
-        advice = [_("Use other questions if that matters.")] if self.other.is_revealed else []
         if as_list:
-            return "\n".join([heading, *(f"•  {name}" for name in names), *advice])
-        return " ".join([heading, ", ".join(names) + ".", *advice])
+            return "\n".join([heading, *(f"•  {name}" for name in names)])
+        return " ".join([heading, ", ".join(names) + "."])
 
 
 @dataclass
@@ -115,7 +116,7 @@ class SharingReview:
     notes: list[str] = field(default_factory=list)
 
     async def should_protect(self, shared: list[SharedQuestions]) -> bool:
-        """Return whether to leave the questions out of practice. It is called before anything is written."""
+        """Return whether to leave the questions out. It is called before anything is written."""
         self.notes += [each.describe() for each in shared]
         return True
 
