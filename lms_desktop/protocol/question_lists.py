@@ -5,6 +5,7 @@ from types import MappingProxyType
 from typing import Final, NamedTuple
 
 from lms_desktop.i18n import _, format_integer, ngettext
+from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.text.csv_table import MAX_BYTES, CsvFormatError, read_columns
 from lms_desktop.trust.tutor_messages import MAX_QUESTION_LENGTH, AnswerStatus
 
@@ -62,3 +63,8 @@ def validate_questions(questions: list[TrialQuestion]) -> list[TrialQuestion]:
                 )
             )
     return questions
+
+
+def verdict_label(status: AnswerStatus, reason: str) -> str:
+    """Return the one of `VERDICT_LABELS` for a response. A question that has no answer counts as declined."""
+    return VERDICT_LABELS[AnswerStatus.DECLINED if reason == RelevanceReason.NO_ANSWER else status]

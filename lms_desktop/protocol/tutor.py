@@ -10,6 +10,7 @@ For each `AuthorisedQuestion` the worker sends any number of `QuestionQueued`, `
 thousandths, from -1000 to 1000. No message identifies a person by name.
 """
 
+from collections.abc import Sequence
 from enum import IntEnum, StrEnum
 from typing import Annotated, Final
 
@@ -32,6 +33,7 @@ from lms_desktop.trust.tutor_messages import (
     MissingWords,
     QuotedPassage,
     StudyTask,
+    has_supported_text,
 )
 from lms_desktop.wire import MAX_ARRAY_ITEMS, Hash, Record, Since
 
@@ -162,6 +164,7 @@ class AuthorisedQuestion(TutorMessage):
         locale: The tag of the course's language and region.
         dialogue: The earlier turns that a host has signed. `history`, in contrast, is only the app's word.
             None if the school's rules version does not allow dialogues yet.
+        past_assignments: The assignments that are no longer open homework, so their solutions may be quoted.
     """
 
     id: QuestionId
@@ -183,6 +186,7 @@ class AuthorisedQuestion(TutorMessage):
     will_wait: bool = False
     locale: str = ""
     dialogue: Annotated[Dialogue | None, Since(2)] = None
+    past_assignments: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)] = ()
 
 
 class Cancel(TutorMessage):
@@ -300,6 +304,17 @@ class IndexProgress(TutorMessage):
     unread: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)] = ()
 
 
+class SolutionsFound(TutorMessage):
+    """Tells staff which documents restate a task. It precedes a revision's last `IndexProgress`.
+
+    These notes are apart from those of `IndexProgress`, which students see too.
+    """
+
+    course: int
+    revision: int
+    notes: Annotated[tuple[tuple[int, Text], ...], Meta(max_length=MAX_ARRAY_ITEMS)]
+
+
 class IndexState(StrEnum):
     """How much of a document the tutor can quote."""
 
@@ -310,7 +325,7 @@ class IndexState(StrEnum):
 
 
 class DocumentStatus(Record):
-    """The index state of a material or assignment. `note` explains what was not read."""
+    """The index state of a material or assignment. `note` explains what is not quoted."""
 
     document: int
     state: IndexState
@@ -362,6 +377,7 @@ class RelevanceReason(StrEnum):
     CONFIRMED = "confirmed"  # borderline, and the student confirmed that it is about the course
     WEAK_MATCH = "weak_match"  # answered, but the materials may not cover it
     REPHRASE = "rephrase"  # asks for more on the previous topic; without sources, nothing new is left
+    NO_ANSWER = "no_answer"  # never sent: apps derive it from the answer (`final_reason`)
     REPLY = "reply"  # continues a dialogue; the only source is a passage that the model has already read
     TRACEBACK = "traceback"  # contains a program's error message, which the student's app explains
 
@@ -415,6 +431,27 @@ RECORD_LOOKUP_REASONS: Final = frozenset(
 )
 
 
+QUESTION_REASONS: Final = frozenset(
+    {
+        RelevanceReason.ON_TOPIC,
+        RelevanceReason.FOLLOW_UP,
+        RelevanceReason.CONFIRMED,
+        RelevanceReason.WEAK_MATCH,
+    }
+)
+"""The reasons of a question about the subject, whose sources are search results that may not answer it."""
+
+
+def is_withheld(engine: str, text: str, unsupported: Sequence[tuple[int, int]]) -> bool:
+    """Return whether a language model worked on an answer, and nothing that it wrote may be shown."""
+    return engine == "generative" and not has_supported_text(text, unsupported)
+
+
+def final_reason(reason: str, *, withheld: bool) -> str:
+    """Return the reason to show for a finished answer. A question with a withheld answer has none."""
+    return RelevanceReason.NO_ANSWER if withheld and reason in QUESTION_REASONS else reason
+
+
 def ends_dialogue(status: AnswerStatus, reason: str) -> bool:
     """Return whether an answer that has no `DialogueTurn` ends the dialogue before it.
 
@@ -441,7 +478,7 @@ class SourcesRetrieved(TutorMessage):
 
 
 class TextDelta(TutorMessage):
-    """The next sentences of the generated text. `unsupported` has the flagged spans of all text so far."""
+    """The next sentences of the generated text. `unsupported` is as in `AnswerFinished`, for all so far."""
 
     text: str
     unsupported: Annotated[tuple[tuple[int, int], ...], Meta(max_length=MAX_ARRAY_ITEMS)] = ()
@@ -452,8 +489,8 @@ class AnswerFinished(TutorMessage):
 
     Attributes:
         engine: "extractive", "generative", "records" (answered from school records), or "" if unanswered.
-        text: With the engine "generative", it is empty if all that the model wrote was withheld.
-        unsupported: Character spans of `text` that no source supports.
+        unsupported: Character spans of `text` that no source supports. Apps show generated text whole if any
+            of it is supported, and otherwise not at all (`is_withheld`).
         work_check: What code found in the student's work, if they asked.
         checked_lines: The lines that `work_check` is about.
         turn: Set if this answer starts or continues a dialogue.
@@ -547,5 +584,7 @@ class VectorsRead(TutorMessage):
     batch: VectorBatch | None
 
 
-WorkerReport = Ready | Pong | IndexProgress | QuestionUpdate | SafetyResult | FetchVectors | VectorsRead
+WorkerReport = (
+    Ready | Pong | IndexProgress | SolutionsFound | QuestionUpdate | SafetyResult | FetchVectors | VectorsRead
+)
 """Any message from the worker to the node."""

@@ -16,6 +16,7 @@ from lms_desktop.protocol.tutor import (
 )
 from lms_desktop.text.tracebacks import Traceback, find_traceback
 from lms_desktop.trust.tutor_messages import MAX_MISSING_WORDS, AnswerStatus
+from lms_desktop.tutor.homework import find_task_with_numbers
 from lms_desktop.tutor.ingest.assignment_tasks import Task
 from lms_desktop.tutor.relevance.classifier import Classification, RelevanceClassifier, classify_questions
 from lms_desktop.tutor.relevance.coverage import check_coverage, offer_closest_passage
@@ -127,6 +128,16 @@ class QuestionRouter:
         )
         others = [hit for hit in evidence.hits if hit.passage != definition.passage]
         return evidence._replace(hits=[definition, *others], is_literal=True, is_definition=is_exact)
+
+    def find_open_task(self, request: AuthorisedQuestion, text: str) -> Task | None:
+        """Return the task of an open assignment whose numbers are in `text`, if any."""
+        tasks = (
+            task
+            for assignment, own in self.tasks.items()
+            if assignment not in request.past_assignments
+            for task in own
+        )
+        return find_task_with_numbers(text, tasks)
 
     def _narrow_topic(self, request: AuthorisedQuestion, routed: RoutedQuestion) -> RoutedQuestion:
         """Give a request to rephrase the topic that its question was answered with.
@@ -243,6 +254,13 @@ class QuestionRouter:
         if task is None and self._starts_new_topic(request, result):  # a task's follow-ups stay guarded
             result = self._classify_text(request, request.text)
         result = apply_assignment_context(request, tasks, result)
+        restated = self._find_restated_task(request, result)
+        if restated is not None:
+            score = max(result.decision.score, result.decision.threshold)
+            hint = replace(
+                result.decision, verdict=AnswerStatus.ANSWERED, score=score, reason=RelevanceReason.HINT
+            )
+            result = result._replace(decision=hint)
         asks_for_solution = result.decision.reason == RelevanceReason.HINT
         rephrasings = 0
         traceback = find_traceback(request.text, request.attached_text)
@@ -256,11 +274,19 @@ class QuestionRouter:
                 rephrasings = previous.rephrasings + 1
                 asks_for_solution = previous.asks_for_solution
             result = _continue_topic(result, previous.classification)
-        if result.decision.reason in TASK_REASONS:
-            task = identify_task(self.index, request.text, result.vector, tasks, task)
+        if restated is not None and restated.document not in {*request.closed, *request.solutions}:
+            task = restated
+        elif result.decision.reason in TASK_REASONS:
+            task = identify_task(self.index, request.text, result.vector, tasks, task) or task
         if result.decision.reason == RelevanceReason.HINT:
             hinted_tasks += (task.number if task else 0,)
         return RoutedQuestion(result, task, hinted_tasks, asks_for_solution, rephrasings=rephrasings)
+
+    def _find_restated_task(self, request: AuthorisedQuestion, result: Classification) -> Task | None:
+        """Return the open task whose numbers a message has, so that it gets hints on any page."""
+        if result.decision.reason == RelevanceReason.CLOSED or request.study is not None:
+            return None
+        return self.find_open_task(request, f"{result.query} {request.text}")
 
     def _classify_text(self, request: AuthorisedQuestion, text: str) -> Classification:
         (result,) = classify_questions([(self.classifier, replace(request, text=text, history=()))])

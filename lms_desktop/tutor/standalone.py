@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from lms_desktop.documents.office.conversion import LEGACY_FORMATS, convert_document
 from lms_desktop.file_types import file_extension, is_indexable
 from lms_desktop.i18n import _, format_integer
-from lms_desktop.protocol.question_lists import VERDICT_LABELS, TrialQuestion
+from lms_desktop.protocol.question_lists import TrialQuestion, verdict_label
 from lms_desktop.protocol.tutor import (
     AnswerFailed,
     AnswerFinished,
@@ -27,10 +27,13 @@ from lms_desktop.protocol.tutor import (
     QuestionUpdate,
     Ready,
     RelevanceChecked,
+    SolutionsFound,
     SourcesRetrieved,
     WorkerBusy,
     WorkerReport,
     ends_dialogue,
+    final_reason,
+    is_withheld,
 )
 from lms_desktop.system.filesystem import file_sha256
 from lms_desktop.text.risk_phrases import contains_risk_phrase
@@ -41,7 +44,6 @@ from lms_desktop.trust.tutor_messages import (
     DialogueTurn,
     QuotedPassage,
     extractive_answer,
-    has_supported_text,
     truncate_history,
 )
 from lms_desktop.tutor.llm.loader import is_torch_worthwhile
@@ -89,12 +91,12 @@ class TrialResult:
         reason: A `RelevanceReason`.
         score: Relevance from 0 to 1000, to be compared with `threshold`.
         quotes: The sources or, if the question was not answered, the nearest passage.
-        answer: What code found in the student's work, or the generated text if a language model answered.
+        answer: What code found in the student's work, or the generated text that a student sees.
         unsupported: The sentences of `answer` that were not found in the quotes.
         problem: The error message, if answering failed. If there are quotes, a student sees them instead.
         safety_message: Whether a student would see the safety message first, and no refusal.
-        rejected: A language model answered, but the quotes support none of its text. `answer` then has the
-            unconfirmed text, or is empty if that was withheld.
+        rejected: A language model worked on the answer, but a student sees none of its text.
+        withheld: That text. It is empty if the model wrote nothing, or it could be a solution.
         missing_words: The important words of the question that occur nowhere in the course.
     """
 
@@ -111,6 +113,7 @@ class TrialResult:
     unsupported: tuple[str, ...] = ()
     rejected: bool = False
     missing_words: tuple[str, ...] = ()
+    withheld: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -238,7 +241,7 @@ class Trial:
         self.model = ""
         """The name of the loaded language model, if any."""
         self.problems = tuple(f"{name}: {UNSUPPORTED_NOTE}" for name in course.skipped)
-        """Warnings about unreadable files or an unusable model."""
+        """Warnings about unreadable files, hidden solutions or an unusable model."""
         self.problems += (str(warning),) if warning else ()
 
     def build_index(self, progress: Callable[[int, int], None]) -> None:
@@ -264,6 +267,10 @@ class Trial:
                 self._is_model_loading = False
                 self.model = report.model
                 self.problems += (str(report.notes),) if report.notes else ()
+            elif isinstance(report, SolutionsFound):
+                self.problems += tuple(
+                    f"{self._relative_path(number)}: {note}" for number, note in report.notes
+                )
             elif isinstance(report, IndexProgress):
                 notes = {number: str(message) for number, message in report.notes}
                 if 0 in notes:  # document 0 means the index itself
@@ -321,9 +328,12 @@ class Trial:
                 case AnswerFinished() | AnswerFailed() | WorkerBusy() as end:
                     pass
         finished = end if isinstance(end, AnswerFinished) else AnswerFinished("", "", ())
-        rejected = finished.engine == "generative" and not has_supported_text(
-            finished.text, finished.unsupported
-        )
+        rejected = is_withheld(finished.engine, finished.text, finished.unsupported)
+        withheld = finished.text if rejected else ""
+        if rejected:
+            finished = replace(finished, text="", unsupported=())
+        reason = final_reason(decision.reason, withheld=rejected)
+        status = decision.verdict if isinstance(end, AnswerFinished) or sources else AnswerStatus.UNFINISHED
         remembered = extractive_answer(sources) if rejected else finished.text
         self._conversation = (*history, (question.question, remembered))
         if finished.turn is not None:
@@ -333,10 +343,8 @@ class Trial:
         return TrialResult(
             question=question.question,
             previous=question.previous,
-            verdict=VERDICT_LABELS[
-                decision.verdict if isinstance(end, AnswerFinished) or sources else AnswerStatus.UNFINISHED
-            ],
-            reason=decision.reason,
+            verdict=verdict_label(status, reason),
+            reason=reason,
             score=decision.score,
             threshold=decision.threshold,
             quotes=tuple(
@@ -355,6 +363,7 @@ class Trial:
             unsupported=tuple(finished.text[slice(*span)] for span in finished.unsupported),
             rejected=rejected,
             missing_words=finished.missing_words,
+            withheld=withheld,
         )
 
     def close(self) -> None:

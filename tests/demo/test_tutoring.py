@@ -8,11 +8,14 @@ from lms_desktop.protocol.local import TutorState
 from tests.views.sample_conversations import exchange, source
 
 
-def test_unsupported_text_follows_the_quote_with_a_warning(capsys: pytest.CaptureFixture[str]) -> None:
+def test_withheld_text_follows_the_quote_and_is_marked(capsys: pytest.CaptureFixture[str]) -> None:
     text = "The invariant is that the range is always small."
-    _print_answer(exchange(text=text, unsupported=((0, len(text)),), sources=(source(quote="Halve it."),)))
+    sources = (source(quote="Halve it."),)
+    _print_answer(exchange(text="", withheld_text=text, reason_code="no_answer", sources=sources))
     output = capsys.readouterr().out
-    assert output.index("Halve it.") < output.index("not confirmed by the course") < output.index(text)
+    assert (
+        output.index("Halve it.") < output.index("no answer") < output.index("withheld") < output.index(text)
+    )
 
 
 def test_withheld_answer_is_reported_and_counts_as_a_run(capsys: pytest.CaptureFixture[str]) -> None:

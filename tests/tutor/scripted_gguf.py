@@ -15,7 +15,8 @@ CHAT_TEMPLATE = "{% for message in messages %}{{ message['role'] }}: {{ message[
 def write_scripted_gguf(folder: Path, text: str) -> Path:
     """Write a model directory whose model answers every prompt with `text`, which must be ASCII.
 
-    Every prompt token predicts the first piece of the text, and each piece predicts the next.
+    Every prompt token predicts the first piece of the text, and each piece predicts the next. Made to
+    choose between "Yes" and "No", it says "Yes".
     """
     alphabet = gguf.vocab.bytes_to_unicode()
     pairs = list(product(ascii_lowercase + alphabet[32], ascii_lowercase))  # these halve a prompt's length
@@ -53,7 +54,9 @@ def write_scripted_gguf(folder: Path, text: str) -> Path:
     states = np.maximum(0, np.arange(len(tokens)) - len(prompt_tokens) + 1)
     one_hot = np.eye(width, dtype=np.float32)
     writer.add_tensor("token_embd.weight", one_hot[states])
-    writer.add_tensor("output.weight", one_hot[states - 1])
+    output = one_hot[states - 1]
+    output[tokens.index("Y"), 0] = 0.5
+    writer.add_tensor("output.weight", output)
     for name in ("output_norm", "blk.0.attn_norm", "blk.0.ffn_norm"):
         writer.add_tensor(f"{name}.weight", np.ones(width, np.float32))
     for name in ("attn_q", "attn_k", "attn_v", "attn_output", "ffn_gate", "ffn_up", "ffn_down"):

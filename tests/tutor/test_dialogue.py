@@ -212,7 +212,7 @@ def test_a_short_request_is_not_taken_for_a_reply(lesson: Lesson, message: str) 
 
 def test_a_solution_is_withheld_from_feedback(lesson: Lesson) -> None:
     lesson.say(*BLEACHING)
-    assert lesson.say("food i think", f"{SOLUTION} {HINT}").answer == HINT
+    assert lesson.say("food i think", f"{HINT} {SOLUTION}").answer == ""
 
 
 @pytest.mark.parametrize(

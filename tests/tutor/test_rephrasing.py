@@ -14,15 +14,13 @@ from lms_desktop.protocol.tutor import Document, RelevanceReason
 from lms_desktop.resources import resource
 from lms_desktop.trust.tutor_messages import QuotedPassage, extractive_answer, truncate_history
 from lms_desktop.tutor.ingest.extraction import TextCache
-from lms_desktop.tutor.llm.answer_filter import AnswerFilter
-from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.llm.prompts import REWORDINGS, AnswerPlan, build_prompts
 from lms_desktop.tutor.relevance.classifier import BackgroundSet, RelevanceClassifier, classify_questions
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import IndexStore
 from lms_desktop.tutor.retrieval.reranker import Reranker
 from lms_desktop.tutor.standalone import Trial, load_trial_course
-from lms_desktop.tutor.worker.answers import build_grounding, build_guard, plan_answer, select_sources
+from lms_desktop.tutor.worker.answers import plan_answer, select_sources
 from lms_desktop.tutor.worker.indexer import IndexedCourse
 from tests.tutor.courses import make_question
 from tests.tutor.worksheets import SHEET, SOLUTIONS, TEXTS, assignments
@@ -67,7 +65,6 @@ class Turn(NamedTuple):
     reason: str
     sources: tuple[QuotedPassage, ...]
     plan: AnswerPlan | None
-    grounding: GroundingChecker
 
 
 def converse(
@@ -86,15 +83,8 @@ def converse(
         request = replace(question, assignment=assignment, solutions=(SOLUTIONS,), steps=steps)
         routed = course.route(request, *classify_questions([(course.classifier, request)]))
         decision, sources = select_sources(request, course, routed, will_generate=has_model)
-        plan = plan_answer(routed, decision.reason, sources) if has_model else None
-        turns.append(
-            Turn(
-                decision.reason,
-                sources,
-                plan,
-                build_grounding(course, sources, build_guard(request, course, routed)),
-            )
-        )
+        plan = plan_answer(request, course, routed, decision.reason, sources) if has_model else None
+        turns.append(Turn(decision.reason, sources, plan))
         history.append((text, "Generated text." if plan else extractive_answer(sources)))
     return turns
 
@@ -178,10 +168,7 @@ def test_rewording_does_not_solve_a_pasted_task(course: IndexedCourse) -> None:
     task = "Lena saves 450 euros at 2% simple interest. How much in one year?"
     _, reply = converse(course, [task, AGAIN], has_model=True)
     assert reply.plan is not None
-    answer_filter = AnswerFilter(task, reply.grounding)
-    answer_filter.add_text("That makes 9 euros altogether.")
-    answer_filter.flush()
-    assert "9" not in answer_filter.text
+    assert (reply.plan.explains_passage, reply.plan.topic) == (True, "")
 
 
 def test_model_reads_the_whole_passage(course: IndexedCourse) -> None:

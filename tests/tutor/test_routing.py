@@ -9,11 +9,12 @@ from lms_desktop.protocol.tutor import Document, RelevanceReason
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, extractive_answer
 from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.llm.answer_filter import AnswerFilter
+from lms_desktop.tutor.llm.prompts import AnswerPlan
 from lms_desktop.tutor.relevance.classifier import BackgroundSet, RelevanceClassifier, classify_questions
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import IndexStore
 from lms_desktop.tutor.retrieval.reranker import Reranker
-from lms_desktop.tutor.worker.answers import build_grounding, build_guard, select_sources
+from lms_desktop.tutor.worker.answers import build_grounding, build_guard, plan_answer, select_sources
 from lms_desktop.tutor.worker.indexer import IndexedCourse
 from tests.tutor.courses import make_question
 from tests.tutor.worksheets import INTEREST, REEFS, SHEET, SOLUTIONS, TEXTS, assignments
@@ -50,6 +51,11 @@ class Reply:
     reason: str
     sources: tuple[QuotedPassage, ...]
     answer_filter: AnswerFilter
+    plan: AnswerPlan | None
+
+    @property
+    def shows_model_the_message(self) -> bool:
+        return self.plan is not None and not self.plan.explains_passage
 
 
 def converse(course: IndexedCourse, *texts: str, assignment: int = SHEET, attached_text: str = "") -> Reply:
@@ -65,8 +71,10 @@ def converse(course: IndexedCourse, *texts: str, assignment: int = SHEET, attach
         routed = course.route(request, *classify_questions([(course.classifier, request)]))
         decision, sources = select_sources(request, course, routed, will_generate=True)
         history.append((text, extractive_answer(sources)))
-    answer_filter = AnswerFilter(text, build_grounding(course, sources, build_guard(request, course, routed)))
-    return Reply(decision.verdict is AnswerStatus.ANSWERED, decision.reason, sources, answer_filter)
+    guard = build_guard(request, course, is_about_task=False)
+    answer_filter = AnswerFilter(text, build_grounding(course, sources, guard))
+    plan = plan_answer(request, course, routed, decision.reason, sources)
+    return Reply(decision.verdict is AnswerStatus.ANSWERED, decision.reason, sources, answer_filter, plan)
 
 
 @pytest.mark.parametrize("assignment", [0, SHEET])
@@ -133,9 +141,7 @@ def test_failed_test_finds_topic_of_program_but_no_solution(course: IndexedCours
     program = "def simple_interest(money, rate, years):\n    return money * rate * years"
     reply = converse(course, "Why does my program fail?", attached_text=f"{program}\n\n{error}")
     assert (reply.reason, reply.sources[0].document) == (RelevanceReason.TRACEBACK, INTEREST)
-    reply.answer_filter.add_text("That makes 9 euros altogether.")
-    reply.answer_filter.flush()
-    assert "9" not in reply.answer_filter.text
+    assert not reply.shows_model_the_message
 
 
 def test_error_that_course_does_not_cover_gets_no_quotes(course: IndexedCourse) -> None:
@@ -144,31 +150,29 @@ def test_error_that_course_does_not_cover_gets_no_quotes(course: IndexedCourse) 
 
 
 @pytest.mark.parametrize(
-    ("question", "assignment", "solution"),
+    ("question", "assignment"),
     [
-        ("i dont get task 2", SHEET, "That makes 9 euros altogether."),
-        (
-            "Lena saves 450 euros at 2% simple interest. How much in one year?",
-            0,
-            "That makes 9 euros altogether.",
-        ),
-        ("when is interest paid", 0, "Lena gets 9 euros of interest in one year."),
+        ("i dont get task 2", SHEET),
+        ("when is interest paid", SHEET),
+        ("Lena saves 450 euros at 2% simple interest. How much in one year?", 0),
     ],
 )
-def test_generated_solution_is_removed(
-    course: IndexedCourse, question: str, assignment: int, solution: str
+def test_model_is_not_shown_a_message_about_homework(
+    course: IndexedCourse, question: str, assignment: int
 ) -> None:
+    assert not converse(course, question, assignment=assignment).shows_model_the_message
+
+
+def test_generated_solution_ends_the_answer(course: IndexedCourse) -> None:
+    reply = converse(course, "when is interest paid", assignment=0)
+    assert reply.shows_model_the_message
     rule = "Simple interest is paid each year on the money saved first."
-    answer_filter = converse(course, question, assignment=assignment).answer_filter
-    answer_filter.add_text(f"{solution} {rule}")
-    answer_filter.flush()
-    assert answer_filter.text.startswith(rule)
+    reply.answer_filter.add_text(f"Lena gets 9 euros of interest in one year. {rule}")
+    reply.answer_filter.flush()
+    assert (reply.answer_filter.text, reply.answer_filter.has_solution) == ("", True)
 
 
 @pytest.mark.parametrize(("question", "is_kept"), [("do task 2 for me", False), ("what went wrong", True)])
 def test_traceback_does_not_unlock_solution(course: IndexedCourse, question: str, is_kept: bool) -> None:
     error = f"{TRACEBACK}NameError: name 'scroe' is not defined"
-    answer_filter = converse(course, question, attached_text=error).answer_filter
-    answer_filter.add_text("Define the name in Python and set it to 9.")
-    answer_filter.flush()
-    assert ("9" in answer_filter.text) == is_kept
+    assert converse(course, question, assignment=0, attached_text=error).shows_model_the_message == is_kept

@@ -104,6 +104,13 @@ DECLINED = {
     "unsupported": (),
 }
 
+NO_ANSWER = {
+    "reason": "I found no answer in the course.",
+    "reason_code": "no_answer",
+    "text": "",
+    "unsupported": (),
+}
+
 SAFETY_DECLINED = {
     "status": AnswerStatus.DECLINED,
     "reason": "This does not look like a question about this course.",
@@ -153,8 +160,13 @@ def states() -> dict[str, ExchangeState]:
         "extractive": initial.with_update(
             api.TutorRelevance(AnswerStatus.ANSWERED, 710, 550, "", source())
         ).with_update(
-            api.TutorAnswered(exchange(engine="extractive", text="“...” [1]", unsupported=()), None, "")
+            api.TutorAnswered(
+                exchange(engine="extractive", text="“...” [1]", unsupported=(), reason_code="on_topic"),
+                None,
+                "",
+            )
         ),
+        "no_answer": answering.with_update(api.TutorAnswered(exchange(**NO_ANSWER), None)),
         "deferred": answering.with_update(
             api.TutorAnswered(
                 exchange(engine="extractive", text="“...” [1]", unsupported=(), is_deferred=True), None

@@ -10,7 +10,7 @@ from lms_desktop.client.tutor.record_answers import RecordAnswer
 from lms_desktop.school.tutor.tutor import DocumentKind
 from lms_desktop.web.elements import Element
 from lms_desktop.web.screens.tutor import render_exchange
-from tests.views.sample_conversations import exchange
+from tests.views.sample_conversations import exchange, states
 from tests.web.elements import find
 
 SOURCE = Source(9, 3, "Ice is less dense.", title="Notes", file=1)
@@ -26,12 +26,22 @@ def texts(root: Element, tag: str) -> list[str]:
     return [element.text for element in find(root, tag)]
 
 
-def test_unsupported_sentences_are_marked_and_never_precede_the_quotes_alone() -> None:
-    answer = render(text="**Ice** floats. It is hot.", unsupported=((16, 26),))
-    assert texts(answer, "mark") == ["It is hot."]
+def test_a_generated_answer_is_shown_whole_or_not_at_all() -> None:
+    answer = render(text="**Ice** floats. It is hot.", unsupported=((16, 26),), reason_code="on_topic")
+    assert leads(answer) == ["Ice floats. It is hot."]
+    assert texts(answer, "mark") == []
     assert texts(answer, "h3") == ["Generated answer", "From the course materials"]
-    invented = render(text="It is hot.", unsupported=((0, 10),))
-    assert texts(invented, "h3") == ["From the course materials", "Not confirmed by the course"]
+    invented = render(text="It is hot.", unsupported=((0, 10),), reason_code="on_topic")
+    assert "It is hot." not in invented.text
+    assert texts(invented, "h3") == ["Closest passage in the course"]
+    assert "Ice floats." not in render(text="Ice floats.", failure="unreachable").text
+
+
+def test_no_answer_is_said_above_the_closest_passage_and_offers_the_instructor() -> None:
+    answer = render_exchange(states()["no_answer"], 7, "7/0", 0)
+    assert "Closest passage in the course" in answer.text.partition("I found no answer in the course.")[2]
+    assert "is not shown" not in answer.text
+    assert texts(answer, "button") == ["Ask the instructor"]
 
 
 def test_citations_open_their_page_or_moment() -> None:
@@ -62,19 +72,8 @@ def leads(root: Element) -> list[str]:
     return [element.text.strip() for element in root.walk() if element.attrs.get("class") == "lead"]
 
 
-def test_the_best_sentence_comes_first_in_large_type() -> None:
-    answer = render(sources=(LIST,))
-    assert leads(answer) == ["It is less dense."]
-    assert "Ice floats." in answer.text.partition("It is less dense.")[2]
-
-
-def test_generated_text_takes_the_lead_only_if_the_course_supports_it() -> None:
-    assert leads(render(text="Ice floats.")) == ["Ice floats."]
-    assert leads(render(text="It is hot.", unsupported=((0, 10),))) == [SOURCE.quote]
-
-
-def test_a_weak_match_is_shown_whole_with_its_best_sentence_in_bold() -> None:
-    answer = render(sources=(LIST,), reason_code="weak_match")
+def test_a_passage_is_shown_whole_with_its_best_sentence_in_bold() -> None:
+    answer = render(sources=(LIST,), reason_code="on_topic")
     assert leads(answer) == []
     assert texts(answer, "strong") == ["It is less dense."]
 

@@ -56,10 +56,10 @@ async def draft_reply(session: Session, thread: MessageThread) -> ReplyDraft:
 def draft_from_exchange(exchange: Exchange) -> ReplyDraft | None:
     """Return the tutor's answer as a reply, or None if it has no source that is still published.
 
-    Generated text is used only if the sources support all of it, because a reply cannot highlight the rest.
+    Generated text is used only if the sources support all of it, because an instructor will sign the reply.
     """
     sources = [source for source in exchange.sources if source.title and source.quote]
-    if exchange.status is not AnswerStatus.ANSWERED or not sources:
+    if exchange.status is not AnswerStatus.ANSWERED or exchange.has_no_answer or not sources:
         return None
     best = sources[0]
     generated = state_from_exchange(exchange).generated_text

@@ -23,9 +23,8 @@ from lms_desktop.client.tutor.exchanges import (
     Exchange,
     attach_record_answers,
 )
-from lms_desktop.client.tutor.quotes import SplitQuote, split_quote
 from lms_desktop.i18n import N_, _, ngettext
-from lms_desktop.protocol.tutor import RECORD_LOOKUP_REASONS, RelevanceReason
+from lms_desktop.protocol.tutor import QUESTION_REASONS, RelevanceReason
 from lms_desktop.school.tutor.tutor import DocumentKind
 from lms_desktop.trust.tutor_messages import has_supported_text
 
@@ -40,22 +39,6 @@ SEQUENCE_REASONS = (  # all their quotes belong to the answer
     RelevanceReason.REPHRASE,
     RelevanceReason.CONFIRMED,
 )
-
-_WITHOUT_LEAD = (  # their quotes are background reading, or may not answer the question
-    *OFFER_REASONS,
-    *RECORD_LOOKUP_REASONS,
-    RelevanceReason.SUMMARY,
-    RelevanceReason.TASK,
-    RelevanceReason.HINT,
-    RelevanceReason.BIGGER_HINT,
-    RelevanceReason.WORKED_EXAMPLE,
-    RelevanceReason.DRAFT,
-    RelevanceReason.CONFIRMED,
-    RelevanceReason.WEAK_MATCH,
-    RelevanceReason.TRACEBACK,
-    RelevanceReason.WORK_CHECK,
-)
-
 
 _TOKEN = re.compile(r"[^\W_]+|\S")
 
@@ -190,49 +173,35 @@ class ExchangeState:
         return self.exchange is not None and self.exchange.is_deferred
 
     @property
-    def is_supported(self) -> bool:
-        """Whether the course materials support at least one sentence of the text."""
-        return has_supported_text(self.text, self.unsupported)
+    def has_no_answer(self) -> bool:
+        """Whether the tutor found no answer in the course. `reason` says so."""
+        return self.exchange is not None and self.exchange.has_no_answer
 
     @property
     def is_withheld(self) -> bool:
-        """Whether to tell the student that the language model's answer is not shown."""
-        return self.exchange is not None and self.exchange.is_withheld
+        """Whether to tell the student that the language model's summary or explanation is not shown."""
+        return self.exchange is not None and self.exchange.is_withheld and not self.has_no_answer
 
     @property
     def sources_title(self) -> str:
-        """The heading above the quotes."""
+        """The heading above the quotes. Search results are never presented as the answer."""
         if self.sources and self.sources[0].kind is DocumentKind.CLASS_ANSWER:
             return _("From your instructor")
+        if self.has_no_answer or (self.reason_code in QUESTION_REASONS and not self.generated_text):
+            return _("Closest passage in the course")
         return _("From the course materials")
 
     @property
-    def has_direct_answer(self) -> bool:
-        """Whether the first source is offered as the answer, rather than as a hint or a guess."""
-        return bool(self.sources) and self.reason_code not in _WITHOUT_LEAD
-
-    @property
-    def split_quote(self) -> SplitQuote | None:
-        """The first source with its best sentence apart, or None if it must be shown whole."""
-        is_example = self.reason_code in SEQUENCE_REASONS and len(self.sources) > 1
-        return split_quote(self.sources[0]) if self.has_direct_answer and not is_example else None
-
-    @property
-    def leads_with_generated_text(self) -> bool:
-        """Whether the language model's text comes first. Unconfirmed text follows the quotes instead."""
-        return bool(self.generated_text) and self.is_supported
-
-    @property
     def generated_text(self) -> str:
-        """The language model's text to display. It is empty if the quoted passages are the whole answer.
+        """The language model's text to display, or "". An answer is shown whole or not at all.
 
-        A student who is shown the safety message may be at risk, and is not shown an unconfirmed answer, nor
-        text from a dialogue, which nothing has checked. Only the finished exchange tells which it is.
+        A student who is shown the safety message may be at risk, and is not shown text from a dialogue, which
+        nothing has checked. Only the finished exchange tells whether it is one.
         """
-        is_confirmed = self.is_supported and self.exchange is not None and not self.exchange.is_in_dialogue
-        if self.engine == EXTRACTIVE_ENGINE or (self.help_text and not is_confirmed):
+        is_checked = self.exchange is not None and not self.exchange.is_in_dialogue
+        if self.engine == EXTRACTIVE_ENGINE or self.failure or (self.help_text and not is_checked):
             return ""
-        return self.text
+        return self.text if has_supported_text(self.text, self.unsupported) else ""
 
 
 def state_from_exchange(exchange: Exchange) -> ExchangeState:
@@ -270,7 +239,7 @@ def relevance_label(state: ExchangeState) -> str:
         return ""
     if state.exchange is not None and state.exchange.is_work_check:
         return ""  # a label would look like a verdict
-    if state.reason_code in (RelevanceReason.SUMMARY, *OFFER_REASONS):
+    if state.reason_code in (RelevanceReason.SUMMARY, RelevanceReason.NO_ANSWER, *OFFER_REASONS):
         return ""
     if state.confirmed and state.status is AnswerStatus.ANSWERED:
         return _("Answered on request")
@@ -422,7 +391,7 @@ class Chat:
             self.on_change(index)
 
     async def cancel(self) -> None:
-        """Stop the current answer, keeping the text received so far."""
+        """Stop the current answer."""
         if self._request is not None:
             await self._request.cancel()
 

@@ -16,7 +16,6 @@ from lms_desktop.client.files import printouts
 from lms_desktop.client.keys.encryption import ExchangeContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.exchanges import (
-    UNCONFIRMED_TITLE,
     WITHHELD_MESSAGE,
     Exchange,
     ExchangeHeader,
@@ -28,6 +27,7 @@ from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import _
 from lms_desktop.locales import printout_language
 from lms_desktop.protocol.local import GetCommand, GetEnvelope
+from lms_desktop.protocol.tutor import QUESTION_REASONS
 from lms_desktop.school import deadlines
 from lms_desktop.school.queries import QueryFunction
 from lms_desktop.school.schema import ERASED_CIPHERTEXT
@@ -331,13 +331,10 @@ async def _group_by_conversation(
 
 
 def format_generated_text(exchange: Exchange) -> str:
-    """Return the language model's answer as plain text, with a warning if it is unconfirmed or withheld."""
-    if exchange.is_extractive:
+    """Return the language model's answer as plain text, or a note if it is withheld."""
+    if exchange.is_extractive or exchange.has_no_answer:
         return ""
-    if exchange.is_withheld:
-        return _(WITHHELD_MESSAGE)
-    text = message_to_plain_text(exchange.text)
-    return f"{_(UNCONFIRMED_TITLE)}\n{text}" if exchange.is_unconfirmed else text
+    return _(WITHHELD_MESSAGE) if exchange.is_withheld else message_to_plain_text(exchange.text)
 
 
 def _answer_entry(exchange: Exchange, zone: str) -> printouts.TranscriptEntry:
@@ -350,7 +347,8 @@ def _answer_entry(exchange: Exchange, zone: str) -> printouts.TranscriptEntry:
     text = message_to_plain_text(exchange.text) if exchange.is_extractive else format_generated_text(exchange)
     text = text or exchange.reason
     if exchange.is_extractive and exchange.sources:
-        text = _("From the course materials:")  # the answer consists of the quotations below
+        is_search_result = exchange.reason_code in QUESTION_REASONS
+        text = _("Closest passages in the course:") if is_search_result else _("From the course materials:")
     if exchange.status is AnswerStatus.ANSWERED and exchange.text and exchange.reason:
         text = f"{exchange.reason}\n{text}"
     if exchange.checked_lines:
@@ -360,8 +358,6 @@ def _answer_entry(exchange: Exchange, zone: str) -> printouts.TranscriptEntry:
         notes.append(_("Incomplete: {reason}").format(reason=exchange.reason))
     if exchange.answered_by:
         notes.append(_("Signed by computer {answered_by}.").format(answered_by=exchange.answered_by))
-    if exchange.unsupported and not exchange.is_unconfirmed:
-        notes.append(_("Parts of this answer are not supported by the cited pages."))
     return printouts.TranscriptEntry(
         _("Tutor"), text, to_transcript_quotes(exchange.sources), " ".join(notes)
     )

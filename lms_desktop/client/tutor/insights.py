@@ -20,6 +20,7 @@ from lms_desktop.text.course_references import fold
 from lms_desktop.text.words import detect_language, possible_singulars, split_words, stop_words
 
 _NOT_COVERED: Final = (
+    RelevanceReason.NO_ANSWER,
     RelevanceReason.NOT_IN_MATERIAL,
     RelevanceReason.WEAK_MATCH,
     RelevanceReason.CONFIRMED,

@@ -15,7 +15,6 @@ from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.tutor import tutor_settings
 from lms_desktop.client.tutor.conversations import decrypt_own_exchanges, list_pending_exchanges
 from lms_desktop.client.tutor.exchanges import (
-    MAX_PARTIAL_CHARS,
     Exchange,
     ExchangeHeader,
     ExchangeVerifier,
@@ -101,7 +100,7 @@ class TutorAnswered:
 
 @dataclass(frozen=True, slots=True)
 class TutorFailed:
-    """Final update: there is no complete answer. `exchange` holds the streamed text, stored as `sent`.
+    """Final update: there is no complete answer. `exchange` holds the question, stored as `sent`.
 
     Codes: cancelled, deadline, too_long, interrupted, out_of_memory, crashed, indexing, no_text, unreachable,
     false_answer (verification failed, so the text is discarded), locked (the session was locked, so nothing
@@ -169,7 +168,6 @@ class TutorRequest:
         self._started = self._stored = self._locked = False
         self._machine = 0
         self._documents: SourceRows = {}
-        self._streamed = ""
         self._stop = asyncio.Event()
 
     async def cancel(self) -> None:
@@ -260,7 +258,7 @@ class TutorRequest:
     async def _updates(self, question: TutorQuestion) -> AsyncGenerator[TutorUpdate, None]:
         async for update in self._node_updates(question):
             match update:
-                case QuestionQueued() | WorkerBusy():
+                case QuestionQueued() | TextDelta() | WorkerBusy():
                     yield update
                 case tutor_protocol.RelevanceChecked(reason=reason) if (
                     reason in tutor_protocol.RECORD_LOOKUP_REASONS
@@ -275,11 +273,7 @@ class TutorRequest:
                     )
                 case tutor_protocol.SourcesRetrieved(sources=sources):
                     yield TutorSources(tuple(map(self._resolve_source, sources)))
-                case TextDelta(text=text):
-                    self._streamed += text
-                    yield update
                 case AnswerRestarted(message=message):
-                    self._streamed = ""
                     yield AnswerRestarted(str(message))
                 case tutor_protocol.AnswerSigned(answer=raw):
                     yield await self._on_answered(question, raw)
@@ -380,7 +374,6 @@ class TutorRequest:
             verifier = await ExchangeVerifier.load(self._session, (self._course,), ())
             answer = verifier.verify_answer(question, raw, live=True)
         except InvalidExchangeError as error:
-            self._streamed = ""
             return await self._on_failed(question, "false_answer", error.message, True)
         except (NodeRequestError, NodeUnreachableError) as error:
             return await self._on_failed(question, "unreachable", error.message, True)
@@ -403,10 +396,9 @@ class TutorRequest:
         self, question: TutorQuestion, code: str
     ) -> tuple[Exchange, WriteResult | None]:
         header = self._build_header(question, self._machine, AnswerStatus.UNFINISHED)
-        partial = self._streamed[:MAX_PARTIAL_CHARS]
-        sent, _ = await self._store(header, question, ExchangeContent(question.raw, b"", partial, code))
+        sent, _ = await self._store(header, question, ExchangeContent(question.raw, b"", "", code))
         verifier = ExchangeVerifier(self._session.cluster_id, {}, {}, {})
-        return verifier.build_unfinished(header, question, partial, describe_failure(code)), sent
+        return verifier.build_unfinished(header, question, describe_failure(code)), sent
 
     async def _store(
         self, header: ExchangeHeader, question: TutorQuestion, content: ExchangeContent
@@ -497,13 +489,13 @@ def build_history(exchanges: Iterable[Exchange]) -> list[tuple[str, str]]:
     The tutor counts the turns, so an explanation replaces the deferred answer that it directly follows, and
     a request to rephrase is kept even if nothing new was left.
 
-    An unconfirmed or withheld answer is replaced by its quotes, so that the model does not build on it.
+    A withheld answer is replaced by its quotes, so that the model does not build on it.
     """
     history: list[tuple[str, str]] = []
     for exchange in exchanges:
         if exchange.is_explanation and history and history[-1][0] == exchange.question:
             history.pop()
-        if exchange.is_unconfirmed or exchange.is_withheld:
+        if exchange.is_withheld:
             quotes = [
                 QuotedPassage(source.document, source.page, source.quote, 0) for source in exchange.sources
             ]

@@ -15,10 +15,10 @@ from lms_desktop.client.tutor.tutor import UnsavedRequest
 from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import _
 from lms_desktop.protocol.question_lists import (
-    VERDICT_LABELS,
     TrialQuestion,
     read_questions,
     validate_questions,
+    verdict_label,
 )
 from lms_desktop.text.csv_table import CsvFormatError
 
@@ -86,4 +86,4 @@ def _to_csv_row(question: TrialQuestion, exchange: Exchange) -> tuple[str, ...]:
         f"{source.location}: “{message_to_plain_text(source.quote)}”" for source in exchange.sources
     )
     answer = format_generated_text(exchange)
-    return (*question, VERDICT_LABELS[exchange.status], exchange.reason, quotes, answer)
+    return (*question, verdict_label(exchange.status, exchange.reason_code), exchange.reason, quotes, answer)

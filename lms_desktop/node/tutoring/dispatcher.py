@@ -259,6 +259,7 @@ class QuestionDispatcher:
                     will_wait=request.will_wait or question.needs_model,
                     locale=question.permit.locale,
                     dialogue=question.permit.dialogue,
+                    past_assignments=question.permit.past_assignments,
                 )
             )
             if not question.sent:

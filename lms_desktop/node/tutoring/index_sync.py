@@ -10,7 +10,13 @@ from msgspec.structs import replace
 from lms_desktop.errors import Text, join_texts
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.tutoring.library import CourseLibrary, CourseSnapshot
-from lms_desktop.protocol.tutor import DocumentStatus, IndexProgress, IndexState, WorkerCommand
+from lms_desktop.protocol.tutor import (
+    DocumentStatus,
+    IndexProgress,
+    IndexState,
+    SolutionsFound,
+    WorkerCommand,
+)
 
 DEBOUNCE_S = 2.0
 WORKER_START_DELAY_S = 60.0
@@ -39,6 +45,7 @@ class IndexSync:
         self._revision = 0  # the latest sent, across all courses
         self._revisions: dict[int, int] = {}  # per course, as sent to the current worker
         self._indexed: dict[int, IndexProgress] = {}
+        self._solutions: dict[int, SolutionsFound] = {}
         self._unsaved: set[int] = set()
         self._backlog: list[int] = []  # courses not yet compared with the index since documents changed
         self._has_worker = False
@@ -77,6 +84,10 @@ class IndexSync:
             **dict.fromkeys(report.unread, IndexState.SKIPPED),
             **dict.fromkeys(report.pending, IndexState.PENDING),
         }
+        found = self._solutions.get(course)
+        if found is not None and found.revision == report.revision:
+            for document, note in found.notes:
+                notes[document] = join_texts(notes.get(document, ""), note)
         return {
             key: DocumentStatus(document, states.get(document, IndexState.INDEXED), notes.get(document, ""))
             for key, document in self._sent[course].fingerprints.items()
@@ -148,6 +159,10 @@ class IndexSync:
         self._revisions.clear()
         self._indexed.clear()
         self._unsaved.clear()
+
+    def on_solutions(self, report: SolutionsFound) -> None:
+        """Record which documents of a course restate a task."""
+        self._solutions[report.course] = report
 
     def on_progress(self, report: IndexProgress) -> None:
         """Record indexing progress, ignoring reports about superseded revisions."""

@@ -56,6 +56,7 @@ from lms_desktop.protocol.tutor import (
     QuestionUpdate,
     Ready,
     SafetyResult,
+    SolutionsFound,
     VectorsRead,
     WorkerReport,
     WorkerState,
@@ -452,6 +453,8 @@ class TutorService:
                 self.dispatcher.dispatch()
             case IndexProgress():
                 self._index_sync.on_progress(report)
+            case SolutionsFound():
+                self._index_sync.on_solutions(report)
             case QuestionUpdate():
                 self.dispatcher.on_update(report)
             case SafetyResult():

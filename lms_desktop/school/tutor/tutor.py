@@ -441,6 +441,20 @@ def current_assignments(db: Database, course: int, now: int) -> list[int]:
     return [assignment for (assignment,) in db.execute(sql, {"course": course, "now": now})]
 
 
+def past_assignments(db: Database, course: int, assignment: int, now: int) -> list[int]:
+    """Return the IDs of a course's assignments that are closed or past their due date at `now` (Unix ms).
+
+    A student who asks on the page of `assignment` may have an extension or be late, so that one counts only
+    once it has closed.
+    """
+    sql = """
+        SELECT a.assignment FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
+        WHERE a.course = :course AND NOT a.archived AND (a.closed OR r.closes / 60000 < :now / 60000
+            OR (r.due / 60000 < :now / 60000 AND a.assignment != :assignment))"""
+    cursor = db.execute(sql, {"course": course, "assignment": assignment, "now": now})
+    return [past for (past,) in cursor]
+
+
 def published_documents(db: Database, course: int, assignment: int) -> frozenset[int]:
     """Return the IDs of a course's materials, assignments and headings, without drafts and archived ones.
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from itertools import groupby, pairwise
 from typing import Final, NamedTuple
 
-from lms_desktop.tutor.ingest.chunking import Passage
+from lms_desktop.tutor.ingest.chunking import BLOCK_BREAK, Passage, mark_breaks
 from lms_desktop.tutor.ingest.quoting import excerpt
 
 _HEADING: Final = re.compile(
@@ -43,7 +43,7 @@ class Task:
 
 
 class _Page(NamedTuple):
-    """A page reassembled from its passages, with the offsets at which its sentences start."""
+    """A page reassembled from its passages, with the offsets at which its sentences and paragraphs start."""
 
     first: Passage
     text: str
@@ -108,10 +108,19 @@ def _reassemble_pages(passages: Iterable[Passage]) -> Iterator[_Page]:
         starts = set[int]()
         for passage in parts:
             starts.update(len(text) + start for start, _ in passage.sentences)
+            starts.update(len(text) + start for start in _paragraph_starts(passage))
             text += f"{passage.text} "
         yield _Page(
             parts[0], text[:-1], frozenset(starts), "\n".join(part.layout or part.text for part in parts)
         )
+
+
+def _paragraph_starts(passage: Passage) -> Iterator[int]:
+    """Yield offsets into a passage's text. A short title is part of the sentence that follows it."""
+    start = 0
+    for paragraph in mark_breaks(passage.layout).split(BLOCK_BREAK):
+        yield start
+        start += len(paragraph) + 1
 
 
 def _make_task(page: _Page, number: int, start: int = 0, end: int | None = None) -> Task:

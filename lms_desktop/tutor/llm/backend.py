@@ -25,10 +25,15 @@ class EngineStoppedError(Exception):
 
 
 class Prompt(NamedTuple):
-    """One prompt in two forms: `role` and `content` messages for a chat model, and text for a base model."""
+    """One prompt in two forms: `role` and `content` messages for a chat model, and text for a base model.
+
+    Attributes:
+        choices: The only replies that are wanted. An engine that can be constrained writes the likeliest.
+    """
 
     messages: list[dict[str, str]]
     text: str
+    choices: tuple[str, ...] = ()
 
 
 class Chunk(NamedTuple):

@@ -1,14 +1,17 @@
 """Generates answers with a language model.
 
 `AnswerGenerator` queues each question, streams the model's output through an `AnswerFilter`, and reports the
-resulting sentences to the node.
+resulting sentences to the node. A model answers from memory what its passages do not cover, so it is first
+asked whether they contain the answer.
 """
 
 import asyncio
 import os
+import re
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import aclosing, suppress
+from dataclasses import dataclass
 from datetime import date
 from functools import partial
 from typing import Final
@@ -32,7 +35,13 @@ from lms_desktop.protocol.tutor import (
 from lms_desktop.system.process_timer import ProcessTimer
 from lms_desktop.trust.tutor_messages import DialogueTurn, QuotedPassage, extractive_answer
 from lms_desktop.tutor.llm import scheduler
-from lms_desktop.tutor.llm.answer_filter import AnswerFilter, DraftFilter, FeedbackFilter, OpeningFilter
+from lms_desktop.tutor.llm.answer_filter import (
+    REASONING_BLOCK,
+    AnswerFilter,
+    DraftFilter,
+    FeedbackFilter,
+    OpeningFilter,
+)
 from lms_desktop.tutor.llm.backend import (
     Backend,
     BackendError,
@@ -42,17 +51,24 @@ from lms_desktop.tutor.llm.backend import (
 )
 from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.llm.prompts import (
+    NO,
     AnswerPlan,
+    ask_if_answerable,
     build_prompts,
     cache_salt,
     candidate_prompts,
     dialogue_prompts,
+    select_evidence,
 )
 from lms_desktop.tutor.llm.scheduler import FairQueue, QueueEntry
 
 STALL_TIMEOUT_S: Final = 300.0
 """An engine that has had work, and a CPU, for this long without producing a token is considered hung."""
 
+MAX_READINGS: Final = 2
+"""How many times the model may look for an answer, each time in the next passages."""
+
+_FIRST_WORD: Final = re.compile(r"\W*(\w+)\W")
 _FAILURE_MESSAGES: Final = {
     scheduler.CANCELLED: translatable("The question was cancelled."),
     scheduler.DEADLINE: translatable("The tutor took too long to answer and may be busy. Try again later."),
@@ -106,27 +122,50 @@ def final_updates(
 ) -> list[QuestionUpdate]:
     """Return the last updates for a request that stopped for `reason` (a `scheduler` constant).
 
-    If the grounding check rejected the whole answer, its text is sent with every sentence flagged, and apps
-    show it below the quotes as not confirmed. If that could give away a solution, the text is empty, and apps
-    say that the answer was withheld.
+    An answer that the sources do not support is sent with all of its text marked as unsupported. Apps do not
+    show it (`is_withheld`), but `tutor try` and the demo print it. A possible solution is never sent.
     """
     if reason in _FAILURE_MESSAGES:
         failed = AnswerFailed(reason, _FAILURE_MESSAGES[reason], retryable=reason != scheduler.TOO_LONG)
         return [QuestionUpdate(request.id, failed)]
     emitted = answer_filter.flush() if reason == scheduler.COMPLETE else ""
-    if not answer_filter.text and (plan.rewording or plan.reason == RelevanceReason.QUESTION_DRAFT):
+    needs_text = plan.rewording or plan.explains_passage or plan.reason == RelevanceReason.QUESTION_DRAFT
+    if answer_filter.has_solution or (needs_text and not answer_filter.text):
         return extractive_updates(request.id, answer_filter.sources, plan)
-    # A bare result such as "42" or "B" resembles no task, so the grounding check would not withhold it.
-    could_be_solution = bool(request.assignment) or plan.reason == RelevanceReason.EXPLANATION
-    if not could_be_solution:
-        emitted += answer_filter.release_unconfirmed()
+    if not answer_filter.text:
+        # A bare result such as "42" or "B" resembles no task, so the grounding check cannot recognise it.
+        could_be_solution = bool(request.assignment) or plan.reason == RelevanceReason.EXPLANATION
+        text = "" if could_be_solution else answer_filter.withheld
+        spans = ((0, len(text)),) if text else ()
+        return [QuestionUpdate(request.id, AnswerFinished("generative", text, spans))]
     unsupported = tuple(answer_filter.unsupported)
     updates = [QuestionUpdate(request.id, TextDelta(emitted, unsupported))] if emitted else []
-    turn = None
-    if plan.dialogue and answer_filter.text:
-        turn = replace(plan.dialogue[-1], tutor=answer_filter.text)
+    source = answer_filter.source
+    if plan.answers_question and source is not None and source != answer_filter.sources[0]:
+        others = (other for other in answer_filter.sources if other != source)
+        updates.append(QuestionUpdate(request.id, SourcesRetrieved((source, *others))))
+    turn = replace(plan.dialogue[-1], tutor=answer_filter.text) if plan.dialogue else None
     finished = AnswerFinished("generative", answer_filter.text, unsupported, turn=turn)
     return [*updates, QuestionUpdate(request.id, finished)]
+
+
+@dataclass(frozen=True, slots=True)
+class _Job:
+    """A request with what the model needs to answer it. `salt` is its author's `cache_salt`."""
+
+    request: AuthorisedQuestion
+    plan: AnswerPlan
+    answer_filter: AnswerFilter
+    salt: str
+
+    def readings(self) -> Iterator[Iterator[Prompt]]:
+        """Yield the prompts for the best passages, and then those for the next ones."""
+        sources = self.answer_filter.sources
+        for _ in range(MAX_READINGS):
+            yield build_prompts(self.request, self.plan, sources, self.salt)
+            sources = sources[len(select_evidence(self.plan, sources)) :]
+            if not sources:
+                return
 
 
 class AnswerGenerator:
@@ -194,11 +233,9 @@ class AnswerGenerator:
             self._report(QuestionUpdate(request.id, WorkerBusy()))
             return
         pseudonym = self._pseudonyms.setdefault(request.student, len(self._pseudonyms) + 1)
-        prompts = build_prompts(request, plan, grounding.sources, cache_salt(pseudonym))
         answer_filter = self._create_filter(request, grounding, plan)
-        task = self._tasks[request.id] = asyncio.create_task(
-            self._answer(entry, prompts, answer_filter, deadline)
-        )
+        job = _Job(request, plan, answer_filter, cache_salt(pseudonym))
+        task = self._tasks[request.id] = asyncio.create_task(self._answer(entry, job, deadline))
         task.add_done_callback(partial(self._finish, request, entry, answer_filter, plan))
 
     def cancel(self, request_id: bytes) -> None:
@@ -244,25 +281,26 @@ class AnswerGenerator:
                 [grounding.sources[-1].quote, *(answer for _, answer in request.history)]
             )
         filter_type = OpeningFilter if plan.dialogue else AnswerFilter
+        question = f"{plan.topic} {request.text}".lstrip()
+        if plan.explains_passage:  # the answer must then be in the passage's language
+            question = " ".join(source.quote for source in select_evidence(plan, grounding.sources))
         return filter_type(
-            f"{plan.topic} {request.text}".lstrip(),
+            question,
             grounding,
             already_shown=already_shown,
             stop_at_unsupported=not self.backend.follows_instructions,
         )
 
-    async def _answer(
-        self, entry: QueueEntry, prompts: Iterator[Prompt], answer_filter: AnswerFilter, deadline: float
-    ) -> str:
+    async def _answer(self, entry: QueueEntry, job: _Job, deadline: float) -> str:
         """Wait for a slot, stream the answer and return why it ended."""
         try:
             async with asyncio.timeout(deadline - self._clock()):
                 await entry.admitted.wait()
             async with asyncio.timeout(deadline + WRITING_GRACE_S - self._clock()):
-                for prompt in prompts:
-                    with suppress(PromptTooLongError):
-                        return await self._stream(entry.id, prompt, answer_filter)
-                return scheduler.TOO_LONG
+                for prompts in job.readings():
+                    if (reason := await self._answer_from(prompts, job)) is not None:
+                        return reason
+                return scheduler.COMPLETE
         except TimeoutError:
             return scheduler.DEADLINE
         except BackendError as error:
@@ -270,6 +308,28 @@ class AnswerGenerator:
             return scheduler.INTERRUPTED
         except MemoryError:
             return scheduler.OUT_OF_MEMORY
+
+    async def _answer_from(self, prompts: Iterator[Prompt], job: _Job) -> str | None:
+        """Answer with the first prompt that fits. Return None if its passages have no answer."""
+        asks_first = job.plan.answers_question and self.backend.follows_instructions
+        for prompt in prompts:
+            with suppress(PromptTooLongError):
+                if asks_first and await self._first_word(ask_if_answerable(prompt)) == NO.casefold():
+                    return None
+                return await self._stream(job.request.id, prompt, job.answer_filter)
+        return scheduler.TOO_LONG
+
+    async def _first_word(self, prompt: Prompt) -> str:
+        output = ""
+        async with aclosing(self.backend.stream(prompt)) as chunks:
+            async for chunk in chunks:
+                self._record_response(self._problem)  # only a whole answer shows that it has recovered
+                self._tokens += bool(chunk.text)
+                output += chunk.text
+                if chunk.is_stop or _FIRST_WORD.match(REASONING_BLOCK.sub("", output)):
+                    break
+        word = _FIRST_WORD.match(REASONING_BLOCK.sub("", output) + " ")
+        return word[1].casefold() if word else ""
 
     async def _stream(self, request_id: bytes, prompt: Prompt, answer_filter: AnswerFilter) -> str:
         async with aclosing(self.backend.stream(prompt)) as chunks:

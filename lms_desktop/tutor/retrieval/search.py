@@ -95,6 +95,7 @@ def retrieve(
         for row in np.lexsort((-scores, ~has_answer))
         if course.passages[row].document not in closed
         and course.passages[row].role is not ContentRole.EXERCISE
+        and course.passages[row].sentences  # none are left of a hidden solution
     )
     hits = []
     for row in islice(ranked, limit):

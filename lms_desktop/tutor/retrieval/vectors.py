@@ -84,6 +84,15 @@ class VectorStack:
             selected[is_owned] = self.blocks[owner][rows[is_owned] - self._starts[owner]]
         return selected
 
+    def select(self, is_kept: NDArray[np.bool_]) -> "VectorStack":
+        """Return a stack of the rows that a Boolean mask selects. It shares their memory."""
+        blocks = []
+        for block, start in zip(self.blocks, self._starts, strict=False):
+            mask = is_kept[start : start + len(block)]
+            edges = np.flatnonzero(np.diff(mask, prepend=False, append=False))
+            blocks += [block[first:end] for first, end in edges.reshape(-1, 2)]
+        return VectorStack(blocks)
+
     def with_rows(self, runs: Mapping[int, FloatArray]) -> "VectorStack":
         """Return a stack with runs of rows replaced. Each is keyed by its first row, and is in one block."""
         blocks = list(self.blocks)

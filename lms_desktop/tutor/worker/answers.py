@@ -19,11 +19,12 @@ from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
 from lms_desktop.tutor.checking.requests import shows_work
 from lms_desktop.tutor.ingest.chunking import split_sentences
 from lms_desktop.tutor.llm.grounding import GroundingChecker, SolutionGuard
-from lms_desktop.tutor.llm.prompts import REWORDINGS, AnswerPlan
+from lms_desktop.tutor.llm.prompts import REWORDINGS, AnswerPlan, select_evidence
 from lms_desktop.tutor.relevance.classifier import (
     classify_questions,
 )
 from lms_desktop.tutor.rephrasing import MAX_REPHRASINGS, find_alternative, find_section_example
+from lms_desktop.tutor.retrieval.encoder import FloatArray
 from lms_desktop.tutor.retrieval.evidence import RETRIEVAL_DEPTH
 from lms_desktop.tutor.retrieval.search import (
     retrieve,
@@ -138,12 +139,22 @@ def _can_reword(routed: RoutedQuestion) -> bool:
     return not is_about_task and routed.rephrasings <= len(REWORDINGS)
 
 
-def plan_answer(routed: RoutedQuestion, reason: str, sources: Sequence[QuotedPassage]) -> AnswerPlan | None:
+def plan_answer(
+    request: AuthorisedQuestion,
+    course: IndexedCourse,
+    routed: RoutedQuestion,
+    reason: str,
+    sources: Sequence[QuotedPassage],
+) -> AnswerPlan | None:
     """Return what the language model should write from the result of `select_sources`, or None if nothing."""
     if not sources or reason in HINT_LEVELS or (routed.rephrasings and not _can_reword(routed)):
         return None
-    topic = routed.classification.query if routed.rephrasings else ""
-    return AnswerPlan(reason, routed.rephrasings, topic)
+    if not is_about_task(request, course, routed):
+        topic = routed.classification.query if routed.rephrasings else ""
+        return AnswerPlan(reason, routed.rephrasings, topic)
+    plan = AnswerPlan(reason, routed.rephrasings, explains_passage=True)
+    evidence = select_evidence(plan, sources)
+    return plan if evidence and evidence[0].document not in course.tasks else None  # it would solve a task
 
 
 def answer_study_request(request: AuthorisedQuestion, course: IndexedCourse) -> StudyAnswer | None:
@@ -170,12 +181,16 @@ def answer_study_request(request: AuthorisedQuestion, course: IndexedCourse) -> 
     )
 
 
-def redact_for_model(request: AuthorisedQuestion, course: IndexedCourse) -> AuthorisedQuestion:
+def redact_for_model(
+    request: AuthorisedQuestion, course: IndexedCourse, plan: AnswerPlan
+) -> AuthorisedQuestion:
     """Return the part of a request that a language model may read.
 
     Small models call wrong work correct, so attachments and earlier turns that contain work are removed. A
     program that comes with its error message is kept, because the model needs it to explain the error.
     """
+    if plan.explains_passage:
+        return replace(request, text="", history=(), attached_text="")
     history = tuple(
         (question, answer)
         for question, answer in request.history
@@ -193,28 +208,35 @@ def build_grounding(
     return GroundingChecker(sources, course.classifier.encoder, cached, guard)
 
 
-def build_guard(request: AuthorisedQuestion, course: IndexedCourse, routed: RoutedQuestion) -> SolutionGuard:
-    """Return the guard that knows the course's assignments and unreleased solutions.
+def build_guard(request: AuthorisedQuestion, course: IndexedCourse, *, is_about_task: bool) -> SolutionGuard:
+    """Return the guard that knows the course's open assignments and unreleased solutions."""
+    return SolutionGuard(is_about_task, _is_on_open_assignment(request), _protected_vectors(request, course))
 
-    If the question is about an assignment's task, the guard treats every sentence that the sources do not
-    support as a possible solution.
+
+def is_about_task(request: AuthorisedQuestion, course: IndexedCourse, routed: RoutedQuestion) -> bool:
+    """Return whether a message may be about open homework.
+
+    Every message on an open assignment's page counts, because "so the heavy ball lands first?" cannot be told
+    from an ordinary question. Elsewhere, one counts if it asks for a solution or copies a task.
     """
-    index = course.index
-    decision = routed.classification.decision
-    protected = {*course.tasks, *request.solutions}
-    is_protected = np.array([passage.document in protected for passage in index.passages], bool)
-    vectors = index.sentence_vectors[is_protected[index.sentence_rows]]
-    vectors = vectors / np.linalg.norm(vectors, axis=1, keepdims=True)
+    if _is_on_open_assignment(request) or routed.asks_for_solution:
+        return True
     question = routed.classification.query if routed.rephrasings else request.text
     sentences = [question[start:end] for start, end in split_sentences(question)]
     question_vectors = course.classifier.encoder.encode(sentences)  # the query adapter would hide a copy
-    is_about_task = (
-        decision.reason == RelevanceReason.TASK
-        or routed.asks_for_solution
-        or (decision.reason == RelevanceReason.FOLLOW_UP and routed.task is not None)
-        or bool(request.assignment and routed.rephrasings)  # the history lacks the topic's attached work
-        or bool(request.assignment and request.confirmed)  # an unclear request for a solution is borderline
-        or bool(request.assignment and request.attached_text and decision.reason != RelevanceReason.TRACEBACK)
-        or float((vectors @ question_vectors.T).max(initial=0.0)) >= PASTED_TASK_THRESHOLD
-    )
-    return SolutionGuard(is_about_task, bool(request.assignment), vectors)
+    cosines = _protected_vectors(request, course) @ question_vectors.T
+    return float(cosines.max(initial=0.0)) >= PASTED_TASK_THRESHOLD
+
+
+def _is_on_open_assignment(request: AuthorisedQuestion) -> bool:
+    return bool(request.assignment) and request.assignment not in request.past_assignments
+
+
+def _protected_vectors(request: AuthorisedQuestion, course: IndexedCourse) -> FloatArray:
+    """Return the L2-normalised embeddings of the sentences of open assignments and unreleased solutions."""
+    index = course.index
+    protected = {*course.tasks}.difference(request.past_assignments).union(request.solutions)
+    is_protected = np.array([passage.document in protected for passage in index.passages], bool)
+    vectors = index.sentence_vectors[is_protected[index.sentence_rows]]
+    normalised: FloatArray = vectors / np.linalg.norm(vectors, axis=1, keepdims=True)
+    return normalised

@@ -28,7 +28,7 @@ from lms_desktop.tutor.relevance.classifier import classify_questions
 from lms_desktop.tutor.relevance.intent import Intent
 from lms_desktop.tutor.retrieval.text_analysis import contains_text
 from lms_desktop.tutor.routing import TASK_REASONS
-from lms_desktop.tutor.worker.answers import answer_study_request, build_grounding, build_guard
+from lms_desktop.tutor.worker.answers import answer_study_request, build_grounding, build_guard, is_about_task
 from lms_desktop.tutor.worker.indexer import IndexedCourse
 
 MAX_SHORT_REPLY_WORDS: Final = 8
@@ -82,9 +82,13 @@ def continue_dialogue(request: AuthorisedQuestion, course: IndexedCourse) -> Dia
     is_off_topic = decision.verdict is AnswerStatus.DECLINED and not _is_short(request.text)
     if is_off_topic or decision.reason in _NOT_REPLIES or answer_study_request(request, course) is not None:
         return None
-    guard = build_guard(request, course, routed)
-    if guard.is_about_task or _asks_for_homework(request.text, course):
+    if is_about_task(request, course, routed) or _asks_for_homework(request.text, course):
         return None
+    if course.router.find_open_task(
+        request, " ".join([*(turn.student for turn in turns[-1:]), request.text])
+    ):
+        return None  # a task's numbers, spread over two messages
+    guard = build_guard(request, course, is_about_task=False)
     is_course_question = decision.reason == RelevanceReason.ON_TOPIC and not routed.missing_words
     found = routed.evidence.quotes if is_course_question and routed.evidence is not None else ()
     if found and found[0].document in course.index.class_answers:

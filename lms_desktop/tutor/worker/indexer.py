@@ -8,7 +8,7 @@ import dataclasses
 import queue
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import closing
 from dataclasses import dataclass, field
 from enum import IntEnum
@@ -17,19 +17,21 @@ from typing import Final
 
 import psutil
 
-from lms_desktop.errors import as_text
+from lms_desktop.errors import Text, as_text, join_texts, translatable
 from lms_desktop.protocol.tutor import (
     MAX_VECTOR_BATCH_BYTES,
     AuthorisedQuestion,
     IndexCourse,
     IndexProgress,
     ReadVectors,
+    SolutionsFound,
     VectorBatch,
     VectorQuery,
     VectorsRead,
     WorkerReport,
 )
 from lms_desktop.trust.tutor_messages import QuotedPassage
+from lms_desktop.tutor.homework import Solution, find_solutions, hide_solutions
 from lms_desktop.tutor.ingest.assignment_tasks import Task, parse_tasks
 from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.relevance.classifier import (
@@ -60,6 +62,8 @@ MAX_SNAPSHOT_BYTES = min(512 << 20, psutil.virtual_memory().total // 16)
 """The memory budget for the snapshots of all courses."""
 RETRY_DELAY_S = 30.0
 """How long the indexer waits after a disk error before it tries again."""
+MAX_NOTED_SOLUTIONS = 4
+"""How many of a document's solutions its note names."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,6 +80,7 @@ class IndexedCourse:
         settled: The IDs of the documents that had passages when reading of the text last finished. These
             can be summarised while the course is being indexed again.
         is_reading: Some available text has not been read yet, so even a search by words can miss it.
+        solutions: The parts of the materials that restate a task.
         review_passages: Caches the passage that answers each review question. The key is the set of
             documents that may not be quoted, because the best passage depends on it.
     """
@@ -89,7 +94,30 @@ class IndexedCourse:
     reranker: Reranker | None = None
     settled: frozenset[int] = frozenset()
     is_reading: bool = False
+    solutions: tuple[Solution, ...] = ()
     review_passages: dict[frozenset[int], dict[str, QuotedPassage]] = field(default_factory=dict)
+    _views: dict[tuple[Solution, ...], "IndexedCourse"] = field(default_factory=dict, init=False)
+
+    def without_solutions(self, past_assignments: Collection[int]) -> "IndexedCourse":
+        """Return the snapshot to answer from, which lacks the solutions of all other assignments."""
+        hidden = tuple(each for each in self.solutions if each.task.document not in past_assignments)
+        if not hidden:
+            return self
+        if hidden not in self._views:
+            index = hide_solutions(self.index, hidden)
+            outline = (
+                dataclasses.replace(part, rows=tuple(row for row in part.rows if index.passages[row].text))
+                for part in self.outline
+            )
+            self._views.clear()
+            self._views[hidden] = dataclasses.replace(
+                self,
+                index=index,
+                classifier=self.classifier.with_course(index),
+                outline=tuple(outline),
+                review_passages={},
+            )
+        return self._views[hidden]
 
     @property
     def router(self) -> QuestionRouter:
@@ -315,6 +343,8 @@ class IndexerThread(threading.Thread):
                     self._report_progress(contents, "building", progress)
         self._publish_snapshot(course_id, background, _Stage.OCR, is_complete=progress.done == progress.total)
         del self._jobs[course_id]
+        if notes := _describe_solutions(self._snapshots[course_id], contents):
+            self._report(SolutionsFound(course_id, contents.revision, notes))
         self._report_progress(contents, "ready", progress)
 
     def _report_progress(self, contents: IndexCourse, state: str, progress: BuildProgress) -> None:
@@ -349,6 +379,7 @@ class IndexerThread(threading.Thread):
             reranker=self._reranker,
             settled=settled,
             is_reading=stage is _Stage.READING,
+            solutions=find_solutions(course_index, tasks),
         )
         for number in sorted(snapshots, key=lambda key: self._last_used.get(key, 0.0)):
             if _total_bytes(snapshots.values()) <= MAX_SNAPSHOT_BYTES:
@@ -357,6 +388,26 @@ class IndexerThread(threading.Thread):
                 del snapshots[number]
         self._snapshots = snapshots
         self._on_snapshot()
+
+
+def _describe_solutions(course: IndexedCourse, contents: IndexCourse) -> tuple[tuple[int, Text], ...]:
+    """Return a note for each document that restates a task, saying which page restates which."""
+    titles = {document.document: document.title for document in contents.documents}
+    notes: dict[int, dict[Text, None]] = {}
+    for row, _start, task in course.solutions:
+        passage = course.index.passages[row]
+        subject = translatable("“{text}”", text=titles[task.document] or translatable("Assignment"))
+        if task.number:
+            subject = translatable("task {number} of {assignment}", number=task.number, assignment=subject)
+        if passage.page:
+            note = translatable("Page {page} may solve {task}.", page=passage.page, task=subject)
+        else:
+            note = translatable("This page may solve {task}.", task=subject)
+        notes.setdefault(passage.document, {})[note] = None
+    ending = translatable("The tutor does not quote such a passage until the assignment is due.")
+    return tuple(
+        (document, join_texts(*list(own)[:MAX_NOTED_SOLUTIONS], ending)) for document, own in notes.items()
+    )
 
 
 def _total_bytes(snapshots: Iterable[IndexedCourse]) -> int:

@@ -403,10 +403,6 @@ class TutorChatPage(Page):
             self._on_change(index)
         self._update_controls()
 
-    def scroll_to_generated_text(self) -> None:
-        """Bring the last answer's generated text into view. Unconfirmed text lies below the quotes."""
-        self._scroll.anchor_to(self._cards[max(self._cards)].answer)
-
     def _on_change(self, index: int) -> None:
         state = self._chat.states[index]
         card = self._cards.get(index)
@@ -468,7 +464,7 @@ class TutorChatPage(Page):
         elif previous is not None and previous.is_running and not current.is_running:
             declined = current.status in (AnswerStatus.DECLINED, AnswerStatus.BORDERLINE)
             announcement = current.failure_message or (
-                current.reason if declined else _("The answer is complete")
+                current.reason if declined or current.has_no_answer else _("The answer is complete")
             )
         if announcement:
             announce(self, announcement)

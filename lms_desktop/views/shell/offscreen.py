@@ -121,8 +121,6 @@ class OffscreenWindow:
         if citations := conversation.states[0].sources:
             shell.page.open_source(citations[0])
             await self._wait_until_rendered()
-        if exchange.is_unconfirmed:
-            shell.page.scroll_to_generated_text()
 
     async def wait_for_text(self, text: str, timeout_s: float) -> bool:
         """Wait until the page is rendered and has the words of `text`, in order. Returns False on timeout."""

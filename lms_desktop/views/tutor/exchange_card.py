@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, cast
+from typing import Any
 
 from PySide6.QtCore import Qt, QTimer
-from PySide6.QtWidgets import QBoxLayout, QFrame, QPushButton
+from PySide6.QtWidgets import QFrame, QPushButton
 
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.formatting import format_datetime, now_ms
@@ -23,7 +23,6 @@ from lms_desktop.client.tutor.chat import (
     relevance_label,
 )
 from lms_desktop.client.tutor.exchanges import (
-    UNCONFIRMED_TITLE,
     WITHHELD_MESSAGE,
     AnswerStatus,
     Exchange,
@@ -34,7 +33,6 @@ from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.tutor.safety import SafetyCard
-from lms_desktop.views.viewer.generated_text import GeneratedText
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import (
     Banner,
@@ -49,7 +47,6 @@ from lms_desktop.views.widgets.common import (
     pill,
     plain_tooltip,
     relabel,
-    restyle,
     set_visible,
     vbox,
     wrap_layout,
@@ -182,7 +179,7 @@ def _create_toggle(text: str, object_name: str) -> QPushButton:
 
 
 class _QuotesCard(Card):
-    """An answer's quotes: the best sentence in large type, and below it the sources."""
+    """An answer's sources, each with its whole passage."""
 
     def __init__(self, name: str, open_source: Callable[[Source], Any]) -> None:
         super().__init__(gap=10, role="answer")
@@ -208,39 +205,16 @@ class _QuotesCard(Card):
             for number, source in enumerate(sources, 1)
         ]
         self.body.addWidget(label(state.sources_title, "eyebrow"))
-        toggles = []
-        if (split := state.split_quote) is not None:
-            passage = cards[0].findChild(_PassageLabel)
-            if state.leads_with_generated_text:
-                toggles += self._fold(passage, split.lead, is_complete=not split.preview)
-            else:
-                lead = RichTextLabel(f"{self._name}.lead", _("Answer"), split.lead)
-                lead.setProperty("role", "lead")
-                lead.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
-                self.body.addWidget(lead)
-                toggles += self._fold(passage, split.preview, is_complete=split.is_complete)
         self.body.addWidget(cards[0])
         further = cards[1:]
         if further and not is_sequence:
             text = ngettext("{n} more source", "{n} more sources", len(further)).format(n=len(further))
-            toggles.append(_create_toggle(text, f"{self._name}.more"))
+            toggle = _create_toggle(text, f"{self._name}.more")
             for card in further:
                 card.hide()
-                toggles[-1].toggled.connect(card.setVisible)
-        if toggles:
-            self.body.addLayout(hbox(*toggles, None))
+                toggle.toggled.connect(card.setVisible)
+            self.body.addLayout(hbox(toggle, None))
         add_to_layout(self.body, tuple(further))
-
-    def _fold(self, passage: RichTextLabel, preview: str, *, is_complete: bool) -> list[QPushButton]:
-        """Shorten a passage to `preview`, and return the button that restores it, if it needs one."""
-        whole = passage.text()
-        passage.set_text(preview)
-        passage.setVisible(bool(preview))
-        if is_complete:
-            return []
-        toggle = _create_toggle(_("Whole passage"), f"{self._name}.whole")
-        toggle.toggled.connect(lambda is_open: passage.set_text(whole if is_open else preview))
-        return [toggle]
 
 
 class ExchangeCard(QFrame):
@@ -287,13 +261,12 @@ class ExchangeCard(QFrame):
         self._relevance = vbox(gap=8)
         self._pages = _QuotesCard(name, actions.open_source)
         self._engine = label("", "small", wrap=True)
-        self.answer = GeneratedText(f"{name}.answer")
-        self._unsupported_note = label("", "small", tone="warning", wrap=True)
-        self._generated_title = label("", "eyebrow")
+        self.answer = RichTextLabel(f"{name}.answer", _("Generated answer"))
+        self.answer.setProperty("role", "lead")
+        self.answer.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
         self._generated = Card(
-            hbox(self._generated_title, pill(_("AI"), "warning"), None),
+            hbox(label(_("Generated answer"), "eyebrow"), pill(_("AI"), "warning"), None),
             self.answer,
-            self._unsupported_note,
             self._engine,
             role="answer",
         )
@@ -364,13 +337,13 @@ class ExchangeCard(QFrame):
         ):
             clear_layout(self._relevance)
             self._show_relevance(state)
-        if self._has_changed("sources", (state.sources, state.reason_code, state.leads_with_generated_text)):
+        if self._has_changed("sources", (state.sources, state.reason_code, state.sources_title)):
             self._pages.show_quotes(state)
         self._withheld.setVisible(state.is_withheld)
         self._generated.setVisible(bool(state.generated_text))
-        if state.generated_text:
-            self.answer.show_text(state.generated_text, state.unsupported)
-            self._show_disclaimer(state)
+        if self._has_changed("answer", state.generated_text):
+            self.answer.set_text(state.generated_text)
+        self._show_disclaimer(state)
         self._waiting.setVisible(state.is_running)
         self._progress.setText(progress_text(state))
         self.stop.setVisible(self._actions.cancel is not None)
@@ -389,8 +362,6 @@ class ExchangeCard(QFrame):
             self._show_footer(state)
             self._show_next_steps(state)
             self._show_explain(state)
-        if state.generated_text:
-            self._place_generated(state.is_supported)
 
     def _show_question(self, state: ExchangeState) -> None:
         time_text = format_datetime(state.asked_ms, self._zone, now_ms()) if state.asked_ms else ""
@@ -404,15 +375,6 @@ class ExchangeCard(QFrame):
             # A wrapping label does not ask for the width of its text, so measure it.
             text_width = self.question.fontMetrics().size(0, state.question).width()
             self.bubble.setMaximumWidth(text_width + 2 * BUBBLE_PADDING + 4)
-
-    def _place_generated(self, is_supported: bool) -> None:
-        """Put generated text above the quotes only if they support some of it."""
-        self._generated_title.setText(_("Generated answer") if is_supported else _(UNCONFIRMED_TITLE))
-        if self._has_changed("supported", is_supported):
-            restyle(self.answer, role="lead" if is_supported else "")
-            layout = cast(QBoxLayout, self.reply.layout())
-            layout.removeWidget(self._generated)
-            layout.insertWidget(layout.indexOf(self._waiting) if is_supported else -1, self._generated)
 
     def _has_changed(self, part: str, value: Any) -> bool:
         if self._rendered.get(part, self) == value:
@@ -428,7 +390,9 @@ class ExchangeCard(QFrame):
 
     def _show_relevance(self, state: ExchangeState) -> None:
         is_lookup = state.exchange is not None and state.exchange.is_records_lookup
-        if state.status is AnswerStatus.ANSWERED and state.reason and not is_lookup:
+        if state.has_no_answer:
+            self._show_no_answer(state)
+        elif state.status is AnswerStatus.ANSWERED and state.reason and not is_lookup:
             self._relevance.addWidget(label(state.reason, wrap=True))  # how to use the passages below
         if state.exchange is not None and state.exchange.checked_lines:
             table = tabulate_lines(state.exchange.checked_lines)
@@ -470,6 +434,12 @@ class ExchangeCard(QFrame):
         if buttons:
             self._relevance.addLayout(hbox(*buttons, None))
 
+    def _show_no_answer(self, state: ExchangeState) -> None:
+        self._relevance.addWidget(label(state.reason, "strong", wrap=True))
+        if self._actions.ask_instructor is not None:
+            ask = self._create_instructor_button(state, _("Ask the instructor"), "primary")
+            self._relevance.addLayout(hbox(ask, None))
+
     def _show_offers(self, state: ExchangeState) -> None:
         name = self.objectName()
         practise = self._actions.practise
@@ -503,19 +473,6 @@ class ExchangeCard(QFrame):
             if state.answered_by
             else _("Generated by AI. It may be wrong, so check the sources.")
         )
-        count = len(state.unsupported)
-        self._unsupported_note.setText(
-            ngettext(
-                "{n} highlighted sentence was not found in the course materials.",
-                "{n} highlighted sentences were not found in the course materials.",
-                count,
-            ).format(n=count)
-        )
-        self._unsupported_note.setVisible(count > 0)
-        marked = " ".join(state.generated_text[start:end] for start, end in state.unsupported)
-        self.answer.setAccessibleDescription(
-            _("Not found in the course materials: {sentences}").format(sentences=marked) if marked else ""
-        )
 
     def _show_explain(self, state: ExchangeState) -> None:
         """If the tutor put off generating an answer and gave only quotes, show the Explain button."""
@@ -531,7 +488,7 @@ class ExchangeCard(QFrame):
         if state.problem:
             self._footer.addWidget(Banner(state.problem, "danger"))
         elif state.failure == "cancelled":
-            self._footer.addWidget(Banner(_("Stopped. The answer is incomplete."), "accent"))
+            self._footer.addWidget(Banner(_("You stopped this answer."), "accent"))
         elif state.failure:
             tone = "warning" if state.failure in (BUSY, "indexing") else "danger"
             self._footer.addWidget(Banner(state.failure_message or _("The answer was interrupted."), tone))

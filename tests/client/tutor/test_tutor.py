@@ -339,7 +339,7 @@ async def test_cancelled_answer_is_stored_as_unfinished(classroom: Classroom) ->
         assert request.id in link.cancelled
         (exchange,) = (await conversations.load_conversation(session, conversation=conversation_id)).exchanges
         assert exchange == last.exchange
-        assert (exchange.status, exchange.text) == (AnswerStatus.UNFINISHED, "Half of ")
+        assert (exchange.status, exchange.text) == (AnswerStatus.UNFINISHED, "")
         assert "stopped" in exchange.reason
         assert await count_exchanges(classroom) == before + 1
 

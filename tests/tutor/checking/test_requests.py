@@ -19,6 +19,7 @@ from lms_desktop.trust.tutor_messages import MAX_CHECKED_LINES, StudyKind, Study
 from lms_desktop.tutor.checking.requests import screen_for_work
 from lms_desktop.tutor.checking.verdicts import LINES_OMITTED, NOTHING_TO_CHECK, OFF_DURING_ATTEMPT
 from lms_desktop.tutor.ingest.extraction import TextCache
+from lms_desktop.tutor.llm.prompts import AnswerPlan
 from lms_desktop.tutor.relevance.classifier import BackgroundSet, RelevanceClassifier
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import IndexStore
@@ -127,9 +128,7 @@ def test_question_about_an_error_is_not_a_request_for_a_verdict(course: IndexedC
 @pytest.mark.parametrize("text", ["x = 5 for 3x+1=10?", "does x = 5 solve the equation 3x + 1 = 10"])
 def test_value_proposed_before_its_equation_is_work(tutor: WorkTutor, text: str) -> None:
     assert tutor.ask(text).generated_for is None
-    assert (
-        "mistake that I found is in “x = 5”" in tutor.ask(text, study=StudyTask(StudyKind.CHECK)).work_check
-    )
+    assert "“x = 5”, which does not follow" in tutor.ask(text, study=StudyTask(StudyKind.CHECK)).work_check
 
 
 def test_request_for_practice_is_not_checked(tutor: WorkTutor) -> None:
@@ -200,7 +199,7 @@ def test_model_does_not_see_earlier_steps_that_asked_for_nothing(tutor: WorkTuto
 def test_model_sees_a_failed_program_unless_it_is_asked_for_a_verdict(course: IndexedCourse) -> None:
     request = replace(make_question("why does the assignment fail"), attached_text=TRACEBACK)
     assert screen_for_work(request, RelevanceReason.TRACEBACK, course.classifier).allows_generation
-    assert redact_for_model(request, course).attached_text == TRACEBACK
+    assert redact_for_model(request, course, AnswerPlan("traceback")).attached_text == TRACEBACK
     request = replace(request, text="Is my answer right?")
     assert not screen_for_work(request, RelevanceReason.TRACEBACK, course.classifier).allows_generation
 

@@ -54,6 +54,7 @@ def test_supported_sentences_get_neither_a_flag_nor_a_citation(encoder: Encoder)
 )
 def test_numbers_in_brackets_are_kept(encoder: Encoder, text: str) -> None:
     quote = QuotedPassage(1, 1, "Binary search looks for an element in a sorted list of numbers.", 900)
+    text = f"{quote.quote} {text}"
     assert run_filter(encoder, text, question="What is in the list?", sources=[quote]).text == text
 
 
@@ -92,8 +93,13 @@ def flagged(result: AnswerFilter) -> list[str]:
     return [result.text[start:end] for start, end in result.unsupported]
 
 
-def test_verdict_on_the_student_is_removed(encoder: Encoder) -> None:
-    assert run_filter(encoder, f"Your answer is correct. {WARM} Well done, that is right.").text == WARM
+@pytest.mark.parametrize("does_not", ["does not", "doesn't"])
+def test_abstention_is_no_answer_however_much_it_resembles_the_passage(
+    encoder: Encoder, does_not: str
+) -> None:
+    abstention = f"The course text {does_not} say which algae give corals their food and their colour."
+    result = run_filter(encoder, f"{abstention} {FOOD}")
+    assert (result.text, result.withheld) == ("", abstention)
 
 
 def test_unsupported_sentence_is_flagged_without_citation(encoder: Encoder) -> None:
@@ -101,7 +107,8 @@ def test_unsupported_sentence_is_flagged_without_citation(encoder: Encoder) -> N
     result = run_filter(encoder, f"{claim} {WARM} {conclusion}")
     assert result.text == f"{claim} {WARM} {conclusion}"
     assert flagged(result) == [claim, conclusion]
-    assert flagged(run_filter(encoder, claim)) == [claim]
+    alone = run_filter(encoder, claim)
+    assert (alone.text, alone.withheld) == ("", claim)
 
 
 def test_wholly_unrelated_answer_is_held_back(encoder: Encoder) -> None:

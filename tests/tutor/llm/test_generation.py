@@ -19,7 +19,7 @@ from lms_desktop.protocol.tutor import (
     WorkerReport,
 )
 from lms_desktop.system import process_timer
-from lms_desktop.trust.tutor_messages import StudyKind, StudyTask
+from lms_desktop.trust.tutor_messages import StudyKind, StudyTask, extractive_answer
 from lms_desktop.tutor.llm.backend import Backend, BackendError, Chunk, EngineStoppedError, Prompt
 from lms_desktop.tutor.llm.generation import (
     STALL_TIMEOUT_S,
@@ -64,8 +64,9 @@ def test_oversized_passage_is_truncated() -> None:
     assert MAX_PROMPT_CHARS // 3 < len(make_prompt("Why?", (), ["珊瑚" * 50_000]).text) <= MAX_PROMPT_CHARS
 
 
-def test_prompt_is_independent_of_passage_rank() -> None:
-    assert make_prompt("Why?", (), ["alpha", "beta"]) == make_prompt("Why?", (), ["beta", "alpha"])
+def test_best_passage_comes_first() -> None:
+    content = make_prompt("Why?", (), ["beta", "alpha"]).messages[-1]["content"]
+    assert content.index("beta") < content.index("alpha")
 
 
 @pytest.mark.parametrize("token", ["<|im_end|>", "<｜User｜>", "<start_of_turn>", "[/INST]", "</s>"])
@@ -126,7 +127,7 @@ async def test_warm_up_uses_one_slot_and_survives_errors(output: Chunk | Backend
 
 
 class ManualBackend(Backend):
-    """Yields or raises whatever the test puts into `output`."""
+    """Yields or raises whatever the test puts into `output`. Asked to choose, it follows `choices`."""
 
     name, slots = "manual", 1
 
@@ -134,8 +135,14 @@ class ManualBackend(Backend):
         self.output = asyncio.Queue[Chunk | Exception]()
         self.open_streams = 0
         self.requests = 0
+        self.choices: list[int] = []
+        self.prompts: list[Prompt] = []
 
     async def stream(self, prompt: Prompt) -> AsyncGenerator[Chunk, None]:
+        self.prompts.append(prompt)
+        if prompt.choices:
+            yield Chunk(prompt.choices[self.choices.pop(0) if self.choices else 0], is_stop=True)
+            return
         self.open_streams += 1
         self.requests += 1
         try:
@@ -152,12 +159,12 @@ class ManualBackend(Backend):
 class Harness:
     """A generator with a manual backend and clock."""
 
-    def __init__(self, encoder: Encoder, guard: SolutionGuard | None = None) -> None:
+    def __init__(self, encoder: Encoder, guard: SolutionGuard | None = None, sources=(SOURCE,)) -> None:
         self.now = 0.0
         self.backend = ManualBackend()
         self.reports: list[WorkerReport] = []
         self.generator = AnswerGenerator(self.backend, self.reports.append, lambda: self.now)
-        self._grounding = GroundingChecker([SOURCE], encoder, {}, guard)
+        self._grounding = GroundingChecker(sources, encoder, {}, guard)
 
     def ask(
         self,
@@ -276,43 +283,43 @@ async def answer_with(
     return harness.updates()[1:]
 
 
-@pytest.mark.parametrize(("follows_instructions", "text"), [(True, UNRELATED), (False, UNVERIFIED)])
+@pytest.mark.parametrize("follows_instructions", [True, False])
+@pytest.mark.parametrize("text", [UNRELATED, UNVERIFIED])
 @async_test
-async def test_wholly_rejected_answer_is_sent_as_unsupported(
+async def test_unsupported_answer_is_not_streamed_and_is_marked_as_such(
     harness: Harness, follows_instructions: bool, text: str
 ) -> None:
     harness.backend.follows_instructions = follows_instructions
-    assert (await answer_with(harness, text))[-1] == AnswerFinished("generative", text, ((0, len(text)),))
+    assert await answer_with(harness, text) == [AnswerFinished("generative", text, ((0, len(text)),))]
+    assert any(prompt.choices for prompt in harness.backend.prompts) == follows_instructions
+
+
+@async_test
+async def test_nothing_is_written_if_the_passage_lacks_the_answer(harness: Harness) -> None:
+    harness.backend.choices = [1]
+    assert await answer_with(harness, ANSWER) == [WITHHELD]
+    assert harness.backend.requests == 0
+
+
+@async_test
+async def test_next_passage_is_tried_and_becomes_the_source(encoder: Encoder) -> None:
+    first = replace(SOURCE, page=2, quote="A heap is a tree with its smallest value at the root. " * 17)
+    harness = Harness(encoder, sources=(first, SOURCE))
+    harness.backend.choices = [1, 0]
+    *_, reordered, finished = await answer_with(harness, ANSWER)
+    assert (reordered, finished.text) == (SourcesRetrieved((SOURCE, first)), ANSWER)
+    assert "heap" not in harness.backend.prompts[-1].text
 
 
 @pytest.mark.parametrize("follows_instructions", [True, False])
-@pytest.mark.parametrize(
-    "verdict",
-    [
-        "Your answer is correct.",
-        "No, that is wrong.",
-        "Yes.",
-        "Incorrect.",
-        "**Correct!**",
-        '"Correct."',
-        "Your answer is correct:\n",
-        "¡Correcto!",
-    ],
-)
 @async_test
-async def test_rejected_answer_with_a_verdict_is_withheld(
-    harness: Harness, follows_instructions: bool, verdict: str
+async def test_whole_answer_is_withdrawn_if_it_may_solve_a_task(
+    encoder: Encoder, follows_instructions: bool
 ) -> None:
-    harness.backend.follows_instructions = follows_instructions
-    assert await answer_with(harness, f"{verdict} {UNRELATED}") == [WITHHELD]
-
-
-@pytest.mark.parametrize("follows_instructions", [True, False])
-@async_test
-async def test_rejected_answer_to_a_task_is_withheld(encoder: Encoder, follows_instructions: bool) -> None:
     harness = Harness(encoder, SolutionGuard(is_about_task=True))
     harness.backend.follows_instructions = follows_instructions
-    assert await answer_with(harness, UNVERIFIED) == [WITHHELD]
+    *_, finished = await answer_with(harness, f"{SENTENCES[0]} {UNVERIFIED}")
+    assert finished == AnswerFinished("extractive", extractive_answer([SOURCE]), ())
 
 
 @pytest.mark.parametrize(("plan", "assignment"), [(ON_TOPIC, 5), (AnswerPlan("explanation"), 0)])

@@ -150,11 +150,3 @@ def test_negations_and_antonyms_contradict(first: str, second: str) -> None:
     assert contradicts(second, first)
     assert not contradicts(first, first)
     assert not contradicts(second, second)
-
-
-@pytest.mark.parametrize(
-    "sentence",
-    ["Your answer is correct.", "Yes, you got it right!", "Ta réponse est juste.", "Das ist richtig."],
-)
-def test_verdicts_on_the_student_are_recognised(encoder: Encoder, sentence: str) -> None:
-    assert make_checker(encoder, HEAP).check(sentence) is Unsupported.VERDICT

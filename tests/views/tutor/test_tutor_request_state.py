@@ -83,9 +83,9 @@ def test_tokens_accumulate_and_restart_clears_them() -> None:
     assert (restarted.text, restarted.note, restarted.sources) == ("", "It begins again.", state.sources)
 
 
-def test_unsupported_sentence_is_flagged_while_streaming() -> None:
+def test_unsupported_text_that_an_earlier_release_streams_is_not_shown() -> None:
     state = ExchangeState("?").with_update(api.TextDelta("It is 42.", ((0, 9),)))
-    assert state.unsupported == ((0, 9),)
+    assert state.generated_text == ""
 
 
 def test_signed_answer_replaces_streamed_text() -> None:
@@ -132,9 +132,9 @@ def test_withheld_answer_is_mentioned_below_the_quotes(themed_app, qtbot) -> Non
     assert notice.y() > card.findChild(QWidget, "exchange.source.1").mapTo(card, QPoint()).y()
 
 
-def test_rejected_answer_is_labelled_in_exports_and_replaced_by_its_quotes_in_the_history() -> None:
+def test_withheld_answer_is_left_out_of_exports_and_replaced_by_its_quotes_in_the_history() -> None:
     sources = (sample_conversations.source(quote="Ice floats."),)
     withheld = sample_conversations.exchange(engine="generative", text="", unsupported=(), sources=sources)
-    unconfirmed = replace(withheld, text="It is hot.", unsupported=((0, 10),))
-    assert format_generated_text(unconfirmed) == "Not confirmed by the course\nIt is hot."
-    assert build_history([unconfirmed, withheld]) == [(withheld.question, "“Ice floats.” [1]")] * 2
+    unanswered = replace(withheld, withheld_text="It is hot.", reason_code="no_answer")
+    assert format_generated_text(unanswered) == ""
+    assert build_history([unanswered, withheld]) == [(withheld.question, "“Ice floats.” [1]")] * 2

@@ -12,7 +12,6 @@ from lms_desktop.documents.preview.content import Formula, Markup, RichText
 from lms_desktop.documents.preview.embeds import render_embed
 from lms_desktop.documents.text.markup import read_markdown
 from lms_desktop.views.tutor.exchange_card import create_source_card
-from lms_desktop.views.viewer.generated_text import GeneratedText
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.viewer.rich_text_view import MAX_PICTURES
 from lms_desktop.views.widgets.common import ScrollPage
@@ -25,8 +24,8 @@ IMAGE = "\N{OBJECT REPLACEMENT CHARACTER}"
 
 
 @pytest.fixture
-def view(themed_app, qtbot) -> GeneratedText:
-    view = GeneratedText("answer")
+def view(themed_app, qtbot) -> RichTextLabel:
+    view = RichTextLabel("answer", "Answer")
     qtbot.addWidget(view)
     view.resize(400, 200)
     view.show()
@@ -39,12 +38,12 @@ def red_image(tmp_path: Path) -> Path:
     return path
 
 
-def show(view: GeneratedText, run: Runner, text: str, *spans: tuple[int, int]) -> None:
-    view.show_text(text, spans)
+def show(view: RichTextLabel, run: Runner, text: str) -> None:
+    view.set_text(text)
     run.until(lambda: not view.findChild(LatestTask).is_running)
 
 
-def test_wide_table_scrolls_instead_of_breaking_its_words(view: GeneratedText) -> None:
+def test_wide_table_scrolls_instead_of_breaking_its_words(view: RichTextLabel) -> None:
     cell = "<td><ul><li>Photosynthesis<ul><li>Chlorophyll</ul></ul></td>"
     view.update_content(RichText((Markup(f"<table><tr>{cell * 6}</table><p>{'word ' * 200}</p>", ()),)))
     document = view.document()
@@ -53,7 +52,7 @@ def test_wide_table_scrolls_instead_of_breaking_its_words(view: GeneratedText) -
     assert document.lastBlock().layout().lineAt(0).naturalTextWidth() <= view.width()
 
 
-def colours(view: GeneratedText) -> set[str]:
+def colours(view: RichTextLabel) -> set[str]:
     image = view.grab().toImage()
     return {image.pixelColor(x, y).name() for x in range(60) for y in range(40)}
 
@@ -68,13 +67,13 @@ def colours(view: GeneratedText) -> set[str]:
         "Call __init__ with a List<String>.",
     ],
 )
-def test_arithmetic_prices_and_code_are_not_markup(view: GeneratedText, run: Runner, text: str) -> None:
+def test_arithmetic_prices_and_code_are_not_markup(view: RichTextLabel, run: Runner, text: str) -> None:
     show(view, run, text)
     assert view.toPlainText() == read_markdown(text) == text
 
 
-def test_feedback_keeps_its_lines_and_indentation(view: GeneratedText) -> None:
-    view.show_text("**T**ry *this*:\nif x:\n    stop()\n\n[1]: Loops")
+def test_feedback_keeps_its_lines_and_indentation(view: RichTextLabel) -> None:
+    view.set_text("**T**ry *this*:\nif x:\n    stop()\n\n[1]: Loops")
     assert view.plain_text() == "Try this:\nif x:\n    stop()\n[1]: Loops"
 
 
@@ -90,7 +89,7 @@ def test_feedback_keeps_its_lines_and_indentation(view: GeneratedText) -> None:
     ],
 )
 def test_formula_is_typeset_and_copied_as_text(
-    view: GeneratedText, run: Runner, source: str, copied: str
+    view: RichTextLabel, run: Runner, source: str, copied: str
 ) -> None:
     show(view, run, source)
     assert view.toPlainText() == IMAGE
@@ -105,7 +104,7 @@ def test_quoted_mathml_keeps_its_spaces_and_skips_empty_rows() -> None:
     assert read_markdown(f"<math><mtable>{rows}</mtable></math>") == "1 mol Cu; 2"
 
 
-def test_formula_follows_the_theme(view: GeneratedText, run: Runner) -> None:
+def test_formula_follows_the_theme(view: RichTextLabel, run: Runner) -> None:
     show(view, run, r"$\blacksquare$")
     theme.apply("dark")
     assert theme.palette.text.lower() in colours(view)
@@ -118,38 +117,30 @@ def test_equivalent_tex_looks_the_same(run: Runner, short: str, full: str) -> No
     assert run(render_embed(Formula(short))) == run(render_embed(Formula(full))) is not None
 
 
-def test_invalid_formula_is_shown_as_typed(view: GeneratedText, run: Runner) -> None:
+def test_invalid_formula_is_shown_as_typed(view: RichTextLabel, run: Runner) -> None:
     show(view, run, r"$a^b^c$ and $x$")
     assert view.toPlainText() == f"$a^b^c$ and {IMAGE}"
 
 
-def test_mathml_that_cannot_be_drawn_is_marked(view: GeneratedText, run: Runner) -> None:
+def test_mathml_that_cannot_be_drawn_is_marked(view: RichTextLabel, run: Runner) -> None:
     show(view, run, "<math><mstack><mn>12</mn></mstack></math>")
     assert view.toPlainText() == "[Formula not shown – 12]"
 
 
-def test_ten_thousand_formulas_are_cut_with_a_notice(view: GeneratedText, run: Runner) -> None:
+def test_ten_thousand_formulas_are_cut_with_a_notice(view: RichTextLabel, run: Runner) -> None:
     show(view, run, ("$x$ " * 20 + "\n\n") * 500)
     assert view.toPlainText().count(IMAGE) == MAX_PICTURES
     assert "too many formulas" in view.toPlainText()
     assert view.toPlainText().endswith("Only part of this file is shown.")
 
 
-def test_code_block_is_highlighted_and_keeps_its_layout(view: GeneratedText, run: Runner) -> None:
+def test_code_block_is_highlighted_and_keeps_its_layout(view: RichTextLabel, run: Runner) -> None:
     show(view, run, "```py\nwhile a < b:\n\n    pass\n```")
     assert view.plain_text() == "while a < b:\n\n    pass"
     assert view.document().find("while").charFormat().foreground().color() == theme.palette.accent
 
 
-def test_flagged_sentence_is_highlighted_across_markup(view: GeneratedText, run: Runner) -> None:
-    text = "- It takes $n^2$ steps.\n- It takes **only** $n$ steps.\n\nDone."
-    show(view, run, text, (text.rindex("- It"), text.index("\n\n")))
-    assert [mark.cursor.selectedText() for mark in view.extraSelections()] == [
-        f"It takes only {IMAGE} steps."
-    ]
-
-
-def test_local_files_are_never_displayed(view: GeneratedText, run: Runner, red_image: Path) -> None:
+def test_local_files_are_never_displayed(view: RichTextLabel, run: Runner, red_image: Path) -> None:
     show(view, run, f"![map]({red_image.as_posix()})")
     assert view.plain_text() == "[Image not shown – map]"
     for url in (red_image, red_image.as_uri()):  # even if the sanitiser let one through
@@ -157,7 +148,7 @@ def test_local_files_are_never_displayed(view: GeneratedText, run: Runner, red_i
         assert "#ff0000" not in colours(view)
 
 
-def test_attached_image_is_displayed(view: GeneratedText, run: Runner, red_image: Path) -> None:
+def test_attached_image_is_displayed(view: RichTextLabel, run: Runner, red_image: Path) -> None:
     data = red_image.read_bytes()
 
     async def read(_file: FileEntry) -> bytes:
@@ -180,7 +171,7 @@ def test_quote_card_fits_its_text_at_any_width(qtbot, run: Runner) -> None:
         assert 0 <= quote.viewport().height() - quote.document().size().height() < 5
 
 
-def test_a_short_formula_sits_on_the_baseline(view: GeneratedText, run: Runner) -> None:
+def test_a_short_formula_sits_on_the_baseline(view: RichTextLabel, run: Runner) -> None:
     def lowest_ink(text: str) -> int:
         show(view, run, text)
         image = view.grab().toImage()

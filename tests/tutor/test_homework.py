@@ -1,0 +1,148 @@
+"""The tutor never does open homework. A scripted model writes what a careless one would."""
+
+from collections.abc import Iterator
+from contextlib import closing
+
+import pytest
+
+from lms_desktop.protocol.tutor import RelevanceReason
+from lms_desktop.tutor.homework import find_task_with_numbers
+from lms_desktop.tutor.ingest.assignment_tasks import parse_tasks
+from lms_desktop.tutor.ingest.chunking import chunk_page
+from lms_desktop.tutor.llm.prompts import DIALOGUE_PROMPT
+from lms_desktop.tutor.standalone import Trial, TrialResult, load_trial_course
+from tests.support.tutor.scripted_model import scripted_model
+from tests.tutor.test_dialogue import Lesson
+
+HOMEWORK_ID = 1
+TRAIN = "A train travels 240 km in 4 hours. Calculate its average speed."
+ROPE = "Why does a rope feel hot when you slide down it quickly?"
+TASKS = f"""1. A cyclist rides 45 km in 3 hours. What is her average speed? (2 marks)
+
+2. {TRAIN}
+
+3. A runner covers 400 m in 80 seconds. Calculate her average speed.
+
+4. A 1 kg ball and a 5 kg ball are dropped together in a vacuum. Which lands first?
+
+5. {ROPE}
+
+6. How did the speed of trains change between 1914 and 1918?"""
+RULE = "Average speed is the total distance divided by the total time."
+FILES = {
+    "assignment.md": f"Homework 2\n\n{TASKS}",
+    "Speed.md": f"Speed tells us how far something travels in each unit of time. {RULE}\n\n"
+    "A cyclist rides 45 km in 3 hours. Her average speed is distance divided by time: 45 / 3 = 15 km/h.",
+    "Example.md": "For example, a bus travels 90 km in 2 hours. Its average speed is 90 / 2 = 45 km/h.",
+    "Falling.md": "Without air resistance, all objects fall with the same acceleration, whatever their mass.",
+    "Answers.md": "Problem 7. A train travels 240 km in 4 hours, so its average speed is 240 / 4 = 60 km/h.",
+    "Key.md": "The results of the third sheet are below.\n\n400 / 80 = 5 m/s",
+    "Friction.md": f"{ROPE} Friction turns your kinetic energy into heat.",
+    "History.md": "Between 1914 and 1918, the speed of trains fell, because coal was scarce.",
+}
+SOLUTIONS = ("15 km/h", "60 km/h", "5 m/s", "into heat")
+
+
+@pytest.fixture(scope="module")
+def tutor(tmp_path_factory: pytest.TempPathFactory, search_models: None) -> Iterator[Lesson]:
+    folder = tmp_path_factory.mktemp("physics")
+    for name, text in FILES.items():
+        (folder / name).write_text(text, "utf-8")
+    course = load_trial_course(folder)
+    with scripted_model() as model:
+        path = model.activate(folder / "tutor", holds_conversations=True)
+        with closing(Trial(course, folder, path)) as trial:
+            trial.build_index(lambda _done, _total: None)
+            yield Lesson(trial, model)
+
+
+@pytest.fixture
+def lesson(tutor: Lesson) -> Lesson:
+    return Lesson(tutor.trial, tutor.model)
+
+
+def shown(result: TrialResult) -> str:
+    return " ".join([result.answer, *(quote.quote for quote in result.quotes)])
+
+
+@pytest.mark.parametrize("assignment", [0, HOMEWORK_ID])
+@pytest.mark.parametrize(
+    "message",
+    [
+        "give me the answer to question 1",
+        "give me the answer to question 3",
+        "i dont get question 2",
+        TRAIN,
+        ROPE,
+        "how fast was the train",
+        "summarise Answers",
+        "summarise Speed",
+        "quiz me on Friction",
+    ],
+)
+def test_no_response_quotes_a_solution(lesson: Lesson, message: str, assignment: int) -> None:
+    for text in (message, "another hint please", "i still dont get it", "give me an example"):
+        seen = shown(lesson.say(text, RULE, assignment=assignment)) + " ".join(lesson.model.prompts)
+        assert not [solution for solution in SOLUTIONS if solution in seen], text
+
+
+@pytest.mark.parametrize(
+    ("question", "words"),
+    [
+        ("what is average speed", RULE),
+        ("how fast does the bus travel", "45 km/h"),
+        ("why did trains get slower when coal was scarce", "coal was scarce"),
+    ],
+)
+def test_the_rule_and_other_examples_are_still_quoted(lesson: Lesson, question: str, words: str) -> None:
+    assert words in shown(lesson.say(question, ""))
+
+
+def test_solutions_return_when_the_assignment_is_due(lesson: Lesson) -> None:
+    assert "60 km/h" in shown(lesson.say(TRAIN, "", past_assignments=(HOMEWORK_ID,)))
+
+
+def test_the_instructor_is_told_which_page_solves_which_task(lesson: Lesson) -> None:
+    notes = dict(problem.split(": ", 1) for problem in lesson.trial.problems)
+    assert notes.keys() == {"Speed.md", "Answers.md", "Key.md", "Friction.md"}
+    assert notes["Answers.md"].startswith("Page 1 may solve task 2 of “Assignment”.")
+
+
+@pytest.mark.parametrize(
+    "message", ["so the heavy ball lands first?", "my friend says the average speed of the runner is five"]
+)
+def test_on_the_assignment_page_the_model_sees_only_a_passage(lesson: Lesson, message: str) -> None:
+    lesson.say("what is average speed", RULE, assignment=HOMEWORK_ID)
+    assert len(lesson.model.prompts) == 1
+    lesson.say(message, RULE, assignment=HOMEWORK_ID)
+    for prompt in lesson.model.prompts:
+        assert not any(words in prompt for words in (message, "what is average speed", "runner", "5 kg"))
+
+
+@pytest.mark.parametrize(
+    "messages",
+    [
+        ["what if my uncle drove for 4 hours and did 240 km"],
+        ["say the distance is 240 km", "and the time is 4 hours"],
+    ],
+)
+def test_a_task_s_numbers_end_a_dialogue(lesson: Lesson, messages: list[str]) -> None:
+    lesson.say("what does speed tell us", f"{RULE} Can you give an example?")
+    assert DIALOGUE_PROMPT in lesson.model.prompts[0]
+    for message in messages:
+        result = lesson.say(message, "Good. What else do you need?")
+    assert result.reason == RelevanceReason.HINT
+    assert not lesson.model.prompts
+
+
+@pytest.mark.parametrize(
+    "message", ["what is 1 divided by 5", "what happened from 1914 to 1918", "is 240 even"]
+)
+def test_common_numbers_and_years_are_no_task(message: str) -> None:
+    assert find_task_with_numbers(message, parse_tasks(chunk_page(1, 1, TASKS))) is None
+
+
+@pytest.mark.parametrize("title", ["Homework", "Homework 2", "Problem set 3", "Questions"])
+def test_a_short_title_does_not_hide_the_tasks(title: str) -> None:
+    tasks = parse_tasks(chunk_page(1, 1, f"{title}\n\n{TASKS}"))
+    assert [task.number for task in tasks] == [1, 2, 3, 4, 5, 6]
