@@ -48,6 +48,8 @@ DRAFTS_PER_DOCUMENT = 8
 SAMPLE_COURSE = 0
 """The built-in sample course, which administrators can use to test the tutor."""
 CPU_DEVICE = "cpu"
+SAVED_SLOTS_FOLDER = "slots"
+"""Where, in the tutor's data folder, a worker keeps the passages that its language model has read."""
 FAULT_PREFIX = "fault: "
 """Marks the line on a worker's stderr that locates a crash. That line contains no user content."""
 NO_ENCODER_STATUS = 69
@@ -243,7 +245,21 @@ class VectorsFetched(TutorMessage):
     batch: VectorBatch | None
 
 
-WorkerCommand = IndexCourse | AuthorisedQuestion | Cancel | Ping | SafetyCheck | ReadVectors | VectorsFetched
+class HostUsage(TutorMessage):
+    """Guides reading ahead. The node sends it to a new worker, and whenever it changes.
+
+    Attributes:
+        is_in_use: Someone has the app open on this computer.
+        courses: The courses that are not archived, starting with the one that published last.
+    """
+
+    is_in_use: bool
+    courses: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
+
+
+WorkerCommand = (
+    IndexCourse | HostUsage | AuthorisedQuestion | Cancel | Ping | SafetyCheck | ReadVectors | VectorsFetched
+)
 """Any message from the node to the worker."""
 
 

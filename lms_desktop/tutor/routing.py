@@ -129,15 +129,18 @@ class QuestionRouter:
         others = [hit for hit in evidence.hits if hit.passage != definition.passage]
         return evidence._replace(hits=[definition, *others], is_literal=True, is_definition=is_exact)
 
-    def find_open_task(self, request: AuthorisedQuestion, text: str) -> Task | None:
-        """Return the task of an open assignment whose numbers are in `text`, if any."""
-        tasks = (
+    def find_open_task(self, request: AuthorisedQuestion, previous: str) -> Task | None:
+        """Return the open task whose numbers a message has, or completes after the `previous` one."""
+        tasks = [
             task
             for assignment, own in self.tasks.items()
             if assignment not in request.past_assignments
             for task in own
-        )
-        return find_task_with_numbers(text, tasks)
+        ]
+        task = find_task_with_numbers(request.text, tasks)
+        if task is None and previous and find_task_with_numbers(previous, tasks) is None:
+            return find_task_with_numbers(f"{previous} {request.text}", tasks)
+        return task
 
     def _narrow_topic(self, request: AuthorisedQuestion, routed: RoutedQuestion) -> RoutedQuestion:
         """Give a request to rephrase the topic that its question was answered with.
@@ -286,7 +289,11 @@ class QuestionRouter:
         """Return the open task whose numbers a message has, so that it gets hints on any page."""
         if result.decision.reason == RelevanceReason.CLOSED or request.study is not None:
             return None
-        return self.find_open_task(request, f"{result.query} {request.text}")
+        previous = request.history[-1][0] if request.history else ""
+        task = self.find_open_task(request, previous)
+        if task is None and result.decision.reason == RelevanceReason.FOLLOW_UP:
+            return self.find_open_task(replace(request, text=result.query), "")  # it has the earlier messages
+        return task
 
     def _classify_text(self, request: AuthorisedQuestion, text: str) -> Classification:
         (result,) = classify_questions([(self.classifier, replace(request, text=text, history=()))])

@@ -53,6 +53,7 @@ from lms_desktop.tutor.retrieval.index import UNSUPPORTED_NOTE
 from lms_desktop.tutor.retrieval.reranker import load_optional_reranker
 from lms_desktop.tutor.worker.generation import GenerationThread
 from lms_desktop.tutor.worker.indexer import IndexerThread
+from lms_desktop.tutor.worker.read_ahead import ReadAhead
 from lms_desktop.tutor.worker.retrieval import RetrievalThread
 
 MAX_FILES: Final = 1_000
@@ -211,13 +212,16 @@ def _answer_text(end: AnswerFinished) -> str:
 class Trial:
     """An in-process tutor for one folder. Call `build_index`, then `ask`, then `close`."""
 
-    def __init__(self, course: TrialCourse, scratch: Path, model: Path | None) -> None:
+    def __init__(
+        self, course: TrialCourse, scratch: Path, model: Path | None, read_ahead: ReadAhead | None = None
+    ) -> None:
         """Load the encoder and create the worker threads.
 
         Args:
             course: The documents to answer from.
             scratch: An empty directory for the index.
             model: The path of a language model, or None for extractive answers.
+            read_ahead: Keeps the passages that the model has read, as on a host.
 
         Raises:
             EncoderError: The encoder is missing or corrupt.
@@ -229,8 +233,12 @@ class Trial:
         encoder = load_encoder(prefer_addon)
         reranker, warning = load_optional_reranker(prefer_addon)
         self._safety = SafetyClassifier(encoder)
-        self._generation = generation = None if model is None else GenerationThread(model, self._reports.put)
-        self._indexer = IndexerThread(scratch, encoder, self._reports.put, reranker=reranker)
+        self._generation = generation = (
+            None if model is None else GenerationThread(model, self._reports.put, read_ahead=read_ahead)
+        )
+        self._indexer = IndexerThread(
+            scratch, encoder, self._reports.put, reranker=reranker, read_ahead=read_ahead
+        )
         self._retrieval = RetrievalThread(self._indexer, generation, self._reports.put)
         self._threads = [
             thread for thread in (self._indexer, self._retrieval, generation) if thread is not None

@@ -20,7 +20,14 @@ from lms_desktop.documents.text.layout import LAYOUT_VERSION
 from lms_desktop.documents.text.scripts import text_key
 from lms_desktop.file_types import file_extension, is_indexable
 from lms_desktop.node.blobs.store import BlobStore
-from lms_desktop.protocol.tutor import MAX_FRAME_BYTES, Document, DocumentFile, DocumentStatus, IndexCourse
+from lms_desktop.protocol.tutor import (
+    MAX_FRAME_BYTES,
+    SAVED_SLOTS_FOLDER,
+    Document,
+    DocumentFile,
+    DocumentStatus,
+    IndexCourse,
+)
 from lms_desktop.school.courses.courses import course_locale
 from lms_desktop.school.messages.tutor_sources import class_answer_documents
 from lms_desktop.school.tutor.tutor import DocumentRow, list_course_documents
@@ -192,10 +199,11 @@ def _split_into_messages(course: int, documents: Sequence[Document]) -> tuple[In
 
 
 def delete_index(folder: Path) -> None:
-    """Delete the index and the extracted text from the tutor's data folder. No worker may be running."""
+    """Delete the index, the extracted text and the saved slots of a tutor. No worker may be running."""
     for path in folder.glob("index.db*"):
         remove(path, missing_ok=True)
     remove_folder(folder / "text", ignore_errors=True)
+    remove_folder(folder / SAVED_SLOTS_FOLDER, ignore_errors=True)
 
 
 def _discard_outdated_text(folder: Path) -> None:

@@ -14,6 +14,7 @@ import time
 import zlib
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import partial
 
 from lms_desktop.errors import as_text, join_texts, translatable
 from lms_desktop.node.blobs.store import BlobStore
@@ -22,7 +23,7 @@ from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_ti
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.node.transport.peer_transport import PeerTransport, Sender
-from lms_desktop.node.tutoring.active_courses import ActiveCourses
+from lms_desktop.node.tutoring.active_courses import LEASE_S, ActiveCourses
 from lms_desktop.node.tutoring.authorisation import QuestionAuthoriser
 from lms_desktop.node.tutoring.dispatcher import MAX_OPEN_QUESTIONS, QuestionDispatcher
 from lms_desktop.node.tutoring.index_sync import IndexSync
@@ -48,9 +49,11 @@ from lms_desktop.protocol.peers import (
     RelaySafetyCheck,
 )
 from lms_desktop.protocol.tutor import (
+    SAVED_SLOTS_FOLDER,
     AnswerUpdate,
     DocumentStatus,
     FetchVectors,
+    HostUsage,
     IndexProgress,
     Pong,
     QuestionUpdate,
@@ -65,6 +68,7 @@ from lms_desktop.school.machines.machines import gpu_host_ids, host_gets_model
 from lms_desktop.school.messages.tutor_sources import class_answers_checksum
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.rules import active_rules_version
+from lms_desktop.system.filesystem import remove_folder
 from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.wire import at_version, encode
 
@@ -102,9 +106,12 @@ class TutorService:
             timeouts=transport.timeouts,
         )
         self._active_courses = ActiveCourses()
-        self._index_sync = IndexSync(
-            CourseLibrary(db, store, folder), self._supervisor.send, self.served_courses
-        )
+        self._slots_folder = folder / SAVED_SLOTS_FOLDER
+        self._library = CourseLibrary(db, store, folder)
+        self._index_sync = IndexSync(self._library, self._supervisor.send, self.served_courses)
+        self._app_seen_at = time.monotonic() - LEASE_S
+        self._courses: tuple[int, ...] = ()
+        self._usage_sent: HostUsage | None = None
         cluster_id = me.cluster.cluster_id
         key = me.identity.signing
         authoriser = QuestionAuthoriser(db, cluster_id, now_ms)
@@ -181,6 +188,7 @@ class TutorService:
         if changes & Changes.MESSAGES:  # most are private messages and read marks, which need no indexing
             self._class_answers = class_answers_checksum(self._db)
         if changes & _DOCUMENT_CHANGES or class_answers != self._class_answers:
+            self._courses = tuple(self._library.courses())
             self._index_sync.on_documents_changed()
 
     def served_courses(self) -> set[int] | None:
@@ -191,6 +199,10 @@ class TutorService:
         """Record that a user of this computer needs these courses."""
         if (added := self._active_courses.renew(courses)) and not self.is_host:
             self._index_sync.on_courses_added(added)
+
+    def note_app(self) -> None:
+        """Record that someone has the app open on this computer, which pauses reading ahead."""
+        self._app_seen_at = time.monotonic()
 
     async def clear_index(self) -> None:
         """Delete the whole index after a purge, and reindex the remaining documents."""
@@ -467,7 +479,11 @@ class TutorService:
                 pass
 
     def _on_worker_exit(self, crashed: bool) -> None:
+        self._usage_sent = None
         self._index_sync.on_worker_exit()
+        if not self.is_host:  # nothing would delete them when their pages are withdrawn
+            delete = partial(remove_folder, self._slots_folder, ignore_errors=True)
+            asyncio.get_running_loop().run_in_executor(None, delete)
         self.safety.on_worker_exit()
         self._vectors.on_worker_exit()
         self.dispatcher.on_worker_exit(crashed)
@@ -527,5 +543,8 @@ class TutorService:
         if not self.is_host and self._index_sync.has_backlog and self._vectors.embeds_for_school:
             self.activate(self._index_sync.take_from_backlog())
         self._update_desired_worker()
+        usage = HostUsage(now - self._app_seen_at < LEASE_S, self._courses)
+        if usage != self._usage_sent and self._supervisor.send(usage):
+            self._usage_sent = usage
         self._index_sync.tick()
         self.dispatcher.tick()

@@ -1,10 +1,11 @@
 """The streaming interface that transformers, llama.cpp and model servers implement."""
 
 from abc import ABC, abstractmethod
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Callable
 from typing import Final, NamedTuple
 
 from lms_desktop.errors import Text
+from lms_desktop.trust.tutor_messages import QuotedPassage
 
 MAX_CONTEXT_TOKENS: Final = 2_048  # enough for passages, history and answer; limits the KV cache
 DIALOGUE_CONTEXT_TOKENS: Final = 4_096  # three passages and about 30 turns
@@ -29,11 +30,13 @@ class Prompt(NamedTuple):
 
     Attributes:
         choices: The only replies that are wanted. An engine that can be constrained writes the likeliest.
+        source: The passage with which the last message starts, if no student's words come before it.
     """
 
     messages: list[dict[str, str]]
     text: str
     choices: tuple[str, ...] = ()
+    source: QuotedPassage | None = None
 
 
 class Chunk(NamedTuple):
@@ -50,6 +53,7 @@ class Backend(ABC):
         name: The model's name.
         slots: How many requests the engine can run at once, in one batch.
         caches_prefix: The engine keeps the start of a prompt, so it is worth warming up. False for a server.
+        reads_ahead: It supports `read_ahead`.
         device: The GPU's name, `CPU_DEVICE`, or "" for a server.
         note: A warning for administrators, such as why the GPU is not used.
         follows_instructions: False for a base model such as GPT-2, which has no chat template. It only
@@ -59,6 +63,7 @@ class Backend(ABC):
     name: str
     slots: int
     caches_prefix = False
+    reads_ahead = False
     device = ""
     note: Text = ""
     follows_instructions = True
@@ -72,6 +77,17 @@ class Backend(ABC):
             BackendError: This request failed, but others may succeed.
             EngineStoppedError: No further request can succeed.
         """
+
+    async def read_ahead(self, source: QuotedPassage, may_continue: Callable[[], bool]) -> bool:
+        """Read the instructions and a passage in short steps, and try to save the result.
+
+        Returns:
+            False if it stopped early, because `may_continue` returned False.
+
+        Raises:
+            BackendError: It failed.
+        """
+        raise NotImplementedError
 
     @property
     def is_alive(self) -> bool:

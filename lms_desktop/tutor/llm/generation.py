@@ -58,6 +58,7 @@ from lms_desktop.tutor.llm.prompts import (
     cache_salt,
     candidate_prompts,
     dialogue_prompts,
+    is_closed_question,
     select_evidence,
 )
 from lms_desktop.tutor.llm.scheduler import FairQueue, QueueEntry
@@ -311,7 +312,8 @@ class AnswerGenerator:
 
     async def _answer_from(self, prompts: Iterator[Prompt], job: _Job) -> str | None:
         """Answer with the first prompt that fits. Return None if its passages have no answer."""
-        asks_first = job.plan.answers_question and self.backend.follows_instructions
+        can_ask = self.backend.follows_instructions and not is_closed_question(job.request.text)
+        asks_first = can_ask and job.plan.answers_question
         for prompt in prompts:
             with suppress(PromptTooLongError):
                 if asks_first and await self._first_word(ask_if_answerable(prompt)) == NO.casefold():

@@ -1,12 +1,13 @@
 """Runs a GGUF model with llama.cpp, in a subprocess that serves the OpenAI API on loopback."""
 
 import asyncio
+import json
 import os
 import secrets
 import threading
 from collections import deque
-from collections.abc import AsyncGenerator
-from contextlib import aclosing, suppress
+from collections.abc import AsyncGenerator, Callable
+from contextlib import AsyncExitStack, aclosing, suppress
 from pathlib import Path
 from subprocess import PIPE, STDOUT, TimeoutExpired
 from typing import Final
@@ -14,6 +15,7 @@ from typing import Final
 import msgspec
 import psutil
 
+from lms_desktop import __version__
 from lms_desktop.errors import translatable
 from lms_desktop.protocol.tutor import CPU_DEVICE
 from lms_desktop.system.process_timer import SAMPLE_INTERVAL_S, ProcessTimer
@@ -21,6 +23,7 @@ from lms_desktop.system.subprocesses import (
     start_subprocess,
     subprocess_command,
 )
+from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.llm.backend import (
     MAX_CONTEXT_TOKENS,
     MAX_CPU_SLOTS,
@@ -33,8 +36,10 @@ from lms_desktop.tutor.llm.backend import (
     answer_budget,
 )
 from lms_desktop.tutor.llm.gguf_header import read_gguf_header
-from lms_desktop.tutor.llm.llama_server import API_KEY_VARIABLE
+from lms_desktop.tutor.llm.llama_server import API_KEY_VARIABLE, SLOT_FOLDER_VARIABLE
+from lms_desktop.tutor.llm.llama_slots import SlotPool
 from lms_desktop.tutor.llm.remote import EndpointConfig, RemoteBackend
+from lms_desktop.tutor.llm.saved_slots import SavedSlots
 
 MIN_SLOTS: Final = 2
 LOAD_TIMEOUT_S: Final = 600.0
@@ -49,12 +54,26 @@ class LlamaBackend(Backend):
     """Starts llama.cpp and blocks until it has loaded the model.
 
     It uses one thread per physical core, or `OMP_NUM_THREADS`, and up to `cache_bytes` for earlier prompts.
+    With `saved`, it keeps the passages that it has read on disk instead.
 
     Raises:
         BackendError: llama.cpp could not load the file.
     """
 
-    def __init__(self, name: str, file: Path, context_length: int, cache_bytes: int = 0) -> None:
+    def __init__(
+        self,
+        name: str,
+        file: Path,
+        context_length: int,
+        cache_bytes: int = 0,
+        saved: SavedSlots | None = None,
+    ) -> None:
+        status = file.stat()
+        if saved is not None and not saved.open(
+            f"{name} {status.st_size} {status.st_mtime_ns} {__version__}"
+        ):
+            saved = None
+        self.reads_ahead = saved is not None
         threads = int(os.environ.get("OMP_NUM_THREADS") or psutil.cpu_count(logical=False) or 1)
         self.device = CPU_DEVICE
         self.name = name
@@ -66,13 +85,17 @@ class LlamaBackend(Backend):
         api_key = secrets.token_urlsafe()
         # Spin-waiting threads would starve each other and the node on a busy computer.
         wait_policy = os.environ.get("OMP_WAIT_POLICY", "PASSIVE")
-        arguments = (file, context_length, self.slots, threads, cache_bytes >> 20)
+        arguments = (file, context_length, self.slots, threads, 0 if saved else cache_bytes >> 20)
         self._process = start_subprocess(
             subprocess_command("tutor", "llama", *map(str, arguments)),
             stdin=PIPE,
             stdout=PIPE,
             stderr=STDOUT,
-            variables={"OMP_WAIT_POLICY": wait_policy, API_KEY_VARIABLE: api_key},
+            variables={
+                "OMP_WAIT_POLICY": wait_policy,
+                API_KEY_VARIABLE: api_key,
+                SLOT_FOLDER_VARIABLE: f"{saved.folder}{os.sep}" if saved else "",
+            },
         )
         self._address = ""
         self._startup_errors: deque[str] = deque(maxlen=20)
@@ -90,6 +113,7 @@ class LlamaBackend(Backend):
         self.follows_instructions = "tokenizer.chat_template" in read_gguf_header(file).metadata
         config = EndpointConfig(self._address, name, api_key=api_key, effort_option=False)
         self._server = RemoteBackend(config, timeout_s=None)
+        self._pool = None if saved is None else SlotPool(self._server, self.slots, saved)
 
     async def stream(self, prompt: Prompt) -> AsyncGenerator[Chunk, None]:
         try:
@@ -97,8 +121,14 @@ class LlamaBackend(Backend):
             count = await self._server.fetch("chat/completions/input_tokens", _TokenCount, body)
             if count.input_tokens > self._max_prompt_tokens:
                 raise PromptTooLongError
-            async with aclosing(self._server.stream(prompt)) as chunks:
-                async for chunk in chunks:
+            if prompt.choices:
+                body["grammar"] = f"root ::= {' | '.join(map(json.dumps, prompt.choices))}"
+            async with AsyncExitStack() as stack:
+                if self._pool is not None:
+                    body["id_slot"] = await stack.enter_async_context(self._pool.slot_for(prompt))
+                async for chunk in await stack.enter_async_context(
+                    aclosing(self._server.stream_completion(body))
+                ):
                     yield chunk
         except PromptTooLongError:
             raise
@@ -107,6 +137,10 @@ class LlamaBackend(Backend):
                 await asyncio.to_thread(self._process.wait, EXIT_WAIT_S)
                 raise EngineStoppedError from error
             raise
+
+    async def read_ahead(self, source: QuotedPassage, may_continue: Callable[[], bool]) -> bool:
+        assert self._pool is not None
+        return await self._pool.read_ahead(source, self._max_prompt_tokens, may_continue)
 
     @property
     def is_alive(self) -> bool:

@@ -5,9 +5,14 @@ This process prints the server's URL when it is ready, and exits when its stdin 
 """
 
 import os
+import re
+from pathlib import Path
 from typing import Final
 
+from lms_desktop.tutor.llm.gguf_header import read_gguf_header
+
 API_KEY_VARIABLE: Final = "LLAMA_API_KEY"
+SLOT_FOLDER_VARIABLE: Final = "LLAMA_SLOT_FOLDER"
 BATCH_TOKENS: Final = 256  # per step, so that a new prompt does not stall running answers for long
 SLOT_SIMILARITY: Final = 0.9
 """The share of a prompt that a slot must already hold to be chosen without consulting the prompt cache.
@@ -15,6 +20,9 @@ SLOT_SIMILARITY: Final = 0.9
 At llama.cpp's default of 0.1, the common instructions make every slot similar enough. Its passage is then
 overwritten without being saved, and the cache is never used.
 """
+_TODAY: Final = re.compile(r"strftime_now\([^()]*\)")
+_FIXED_DATE: Final = '"1 January 2026"'
+"""Replaces today's date in a chat template. It precedes the instructions, so caches would expire daily."""
 
 
 def main(model: str, context_length: int, slots: int, threads: int, cache_mib: int) -> int:
@@ -39,6 +47,11 @@ def main(model: str, context_length: int, slots: int, threads: int, cache_mib: i
     params.cache_ram_mib = cache_mib
     if cache_mib:
         params.slot_prompt_similarity = SLOT_SIMILARITY
+    if folder := os.environ.get(SLOT_FOLDER_VARIABLE):
+        params.slot_save_path = folder
+        template = read_gguf_header(Path(model)).metadata.get("tokenizer.chat_template")
+        if isinstance(template, str) and _TODAY.search(template):
+            params.chat_template = _TODAY.sub(_FIXED_DATE, template)
     # A mapped file stays resident beside the repacked weights, and Windows could not replace it.
     params.load_mode = xllamacpp.llama_load_mode.LLAMA_LOAD_MODE_NONE
     try:

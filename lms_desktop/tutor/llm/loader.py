@@ -13,6 +13,7 @@ from lms_desktop.system.gpu import gpu_memory
 from lms_desktop.tutor.llm import model_store
 from lms_desktop.tutor.llm.backend import DIALOGUE_CONTEXT_TOKENS, MAX_CONTEXT_TOKENS, Backend
 from lms_desktop.tutor.llm.model_store import ModelError
+from lms_desktop.tutor.llm.saved_slots import SavedSlots
 from lms_desktop.tutor.llm.transformers_backend import load_on_best_device
 
 MAX_PROMPT_CACHE_BYTES: Final = 4 << 30
@@ -76,12 +77,14 @@ def prompt_cache_bytes(total_bytes: int, spare_bytes: int) -> int:
     return max(0, min(total_bytes // 16, spare_bytes // 2, MAX_PROMPT_CACHE_BYTES))
 
 
-def load_model(folder: Path, memory_limit: int = 0) -> Backend:
+def load_model(folder: Path, memory_limit: int = 0, saved: SavedSlots | None = None) -> Backend:
     """Validate and load a language model, which can take minutes. The caller must close the result.
 
     Args:
         folder: The model's directory, or the file that `remote.activate_endpoint` wrote.
         memory_limit: Memory budget in bytes, or 0 to use all available memory.
+        saved: Where llama.cpp may keep the passages that it has read. A model that holds conversations needs
+            llama.cpp's own cache of whole dialogues instead.
 
     Raises:
         ModelError: The model is invalid, corrupt or too large, or its engine is not installed.
@@ -104,7 +107,8 @@ def load_model(folder: Path, memory_limit: int = 0) -> Backend:
         if info.is_gguf:
             cache_bytes = prompt_cache_bytes(psutil.virtual_memory().total, free - info.memory_bytes)
             file = folder / model_store.GGUF_FILE
-            return llama_backend.LlamaBackend(info.name, file, context_length, cache_bytes)
+            saved = None if model_store.holds_conversations(folder) else saved
+            return llama_backend.LlamaBackend(info.name, file, context_length, cache_bytes, saved)
         return load_on_best_device(folder, info, context_length, free)
     except ModelError:
         raise

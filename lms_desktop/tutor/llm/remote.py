@@ -148,9 +148,10 @@ class RemoteBackend(Backend):
         return _completion_body(self._config, prompt)
 
     def stream(self, prompt: Prompt) -> AsyncGenerator[Chunk, None]:
-        return self._stream_completion(self.request_body(prompt))
+        return self.stream_completion(self.request_body(prompt))
 
-    async def _stream_completion(self, body: dict[str, Any]) -> AsyncGenerator[Chunk, None]:
+    async def stream_completion(self, body: dict[str, Any]) -> AsyncGenerator[Chunk, None]:
+        """Like `stream`, for a `request_body` with further options."""
         buffer = b""
         async with aclosing(self._request("v1/chat/completions", body)) as blocks:
             async for block in blocks:
@@ -171,7 +172,11 @@ class RemoteBackend(Backend):
 
     async def fetch(self, path: str, response_type: type[_T], body: dict[str, Any] | None = None) -> _T:
         """GET /v1/`path`, or POST `body` to it, and decode the response. Raises `BackendError`."""
-        return _decode(b"".join([block async for block in self._request(f"v1/{path}", body)]), response_type)
+        return await self.call(f"v1/{path}", response_type, body)
+
+    async def call(self, path: str, response_type: type[_T], body: dict[str, Any] | None) -> _T:
+        """Like `fetch`, for a path outside the OpenAI API."""
+        return _decode(b"".join([block async for block in self._request(path, body)]), response_type)
 
     def close(self) -> None:
         """Do nothing, because each request has its own connection."""
@@ -241,7 +246,7 @@ class ModelServer(RemoteBackend):
         for config in candidates:
             body = _completion_body(config, prompt)
             try:
-                async with aclosing(self._stream_completion(body)) as chunks:
+                async with aclosing(self.stream_completion(body)) as chunks:
                     async for chunk in chunks:
                         self._config = config
                         yield chunk

@@ -144,6 +144,17 @@ def select_quotes(hits: Sequence[Hit], limit: int = MAX_QUOTES) -> tuple[QuotedP
     return tuple(sources)
 
 
+def list_quotes(passage: Passage) -> tuple[QuotedPassage, ...]:
+    """Return the distinct quotes that `select_quotes` can make of a passage. Most passages have one."""
+    if passage.role is ContentRole.EXERCISE:
+        return ()
+    quotable = quotable_sentences(passage)
+    count = len(passage.sentences)
+    starts = (index for index in quotable if index - 1 not in quotable)
+    hits = [Hit(passage, 0.0, tuple(float(index == start) for index in range(count))) for start in starts]
+    return select_quotes(hits, len(hits))
+
+
 def source_sentence_vectors(course: CourseIndex, sources: Sequence[QuotedPassage]) -> dict[str, FloatArray]:
     """Map each sentence on the quoted pages to its L2-normalised embedding, shape (384,)."""
     pages = {(source.document, source.file, source.page) for source in sources}

@@ -84,10 +84,8 @@ def continue_dialogue(request: AuthorisedQuestion, course: IndexedCourse) -> Dia
         return None
     if is_about_task(request, course, routed) or _asks_for_homework(request.text, course):
         return None
-    if course.router.find_open_task(
-        request, " ".join([*(turn.student for turn in turns[-1:]), request.text])
-    ):
-        return None  # a task's numbers, spread over two messages
+    if course.router.find_open_task(request, turns[-1].student) is not None:
+        return None
     guard = build_guard(request, course, is_about_task=False)
     is_course_question = decision.reason == RelevanceReason.ON_TOPIC and not routed.missing_words
     found = routed.evidence.quotes if is_course_question and routed.evidence is not None else ()

@@ -24,6 +24,7 @@ from lms_desktop.tutor.llm.generation import AnswerGenerator, extractive_updates
 from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.llm.model_store import InsufficientMemoryError, ModelError, holds_conversations
 from lms_desktop.tutor.llm.prompts import AnswerPlan
+from lms_desktop.tutor.worker.read_ahead import ReadAhead
 
 HEALTH_CHECK_INTERVAL_S = 0.5
 SPARE_MEMORY_BYTES = 500 << 20  # so that a late load takes nothing that the computer's user has just needed
@@ -37,7 +38,13 @@ class GenerationThread(threading.Thread):
     the node restarts the worker.
     """
 
-    def __init__(self, folder: Path, report: Callable[[WorkerReport], None], notes: Text = "") -> None:
+    def __init__(
+        self,
+        folder: Path,
+        report: Callable[[WorkerReport], None],
+        notes: Text = "",
+        read_ahead: ReadAhead | None = None,
+    ) -> None:
         """Create the thread.
 
         Args:
@@ -45,9 +52,11 @@ class GenerationThread(threading.Thread):
             report: Sends a report to the node.
             notes: The worker's warnings for administrators. The `Ready` report that follows loading replaces
                 the worker's first one, so it has to repeat them.
+            read_ahead: Reads passages while there are no questions, if the engine can.
         """
         super().__init__(name="generation", daemon=True)
         self._notes = notes
+        self._read_ahead = read_ahead
         self._folder = folder
         self.holds_conversations = holds_conversations(folder)
         """Whether the administrator has turned on **Hold conversations** for this model."""
@@ -100,7 +109,8 @@ class GenerationThread(threading.Thread):
         """Load the model and report the result. Return the bytes that it needs if memory is short, or 0."""
         needed = 0
         try:
-            backend = stack.enter_context(closing(loader.load_model(self._folder)))
+            saved = None if self._read_ahead is None else self._read_ahead.saved
+            backend = stack.enter_context(closing(loader.load_model(self._folder, saved=saved)))
             generator = AnswerGenerator(backend, self._report, holds_conversations=self.holds_conversations)
             with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
                 runner.run(warm_up(backend, holds_conversations=self.holds_conversations))
@@ -123,8 +133,19 @@ class GenerationThread(threading.Thread):
         return False
 
     async def _watch(self) -> None:
+        reading = None
+        if (
+            self._read_ahead is not None
+            and self._generator is not None
+            and self._generator.backend.reads_ahead
+        ):
+            reading = asyncio.create_task(
+                self._read_ahead.run(self._generator.backend, lambda: any(self.load))
+            )
         while not self._closing.is_set():
             self.step_started_at = time.monotonic()
+            if reading is not None and reading.done():
+                reading.result()  # raises its error
             if self._generator is not None:
                 self._generator.check_health()
                 self._generator.keep_warm(date.today())
@@ -133,6 +154,8 @@ class GenerationThread(threading.Thread):
     def _submit(
         self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float, plan: AnswerPlan
     ) -> None:
+        if self._read_ahead is not None:
+            self._read_ahead.note_question(grounding.sources)
         if self._generator is not None:
             self._generator.submit(request, grounding, deadline, plan)
         else:

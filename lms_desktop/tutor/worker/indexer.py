@@ -21,6 +21,7 @@ from lms_desktop.errors import Text, as_text, join_texts, translatable
 from lms_desktop.protocol.tutor import (
     MAX_VECTOR_BATCH_BYTES,
     AuthorisedQuestion,
+    HostUsage,
     IndexCourse,
     IndexProgress,
     ReadVectors,
@@ -52,6 +53,7 @@ from lms_desktop.tutor.retrieval.vector_fetcher import VectorFetcher
 from lms_desktop.tutor.retrieval.vectors import ENCODER_VERSION
 from lms_desktop.tutor.routing import QuestionRouter, RoutedQuestion
 from lms_desktop.tutor.study.outline import Part, build_outline
+from lms_desktop.tutor.worker.read_ahead import ReadAhead
 
 PROGRESS_INTERVAL_S = 0.25
 PARTIAL_SNAPSHOT_S = 4.0
@@ -177,6 +179,7 @@ class IndexerThread(threading.Thread):
         on_snapshot: Callable[[], None] = lambda: None,
         reranker: Reranker | None = None,
         fetcher: VectorFetcher | None = None,
+        read_ahead: ReadAhead | None = None,
     ) -> None:
         """Create the thread. It calls `on_snapshot` each time that it has published a snapshot."""
         super().__init__(name="indexer", daemon=True)
@@ -185,9 +188,10 @@ class IndexerThread(threading.Thread):
         self._report = report
         self._reranker = reranker
         self._fetcher = fetcher
+        self._read_ahead = read_ahead
         self._store: IndexStore | None = None
         self._on_snapshot = on_snapshot
-        self._inbox: queue.SimpleQueue[IndexCourse | ReadVectors | _PrioritiseCourse | None] = (
+        self._inbox: queue.SimpleQueue[IndexCourse | ReadVectors | HostUsage | _PrioritiseCourse | None] = (
             queue.SimpleQueue()
         )
         self._partial_contents: dict[int, IndexCourse] = {}  # document lists with parts still to come
@@ -203,8 +207,8 @@ class IndexerThread(threading.Thread):
         self._inbox.put(None)  # wakes the thread
         self.join()
 
-    def submit(self, command: IndexCourse | ReadVectors) -> None:
-        """Queue a course for indexing or reindexing, or another computer's request for vectors."""
+    def submit(self, command: IndexCourse | ReadVectors | HostUsage) -> None:
+        """Queue a course for indexing, another computer's request for vectors, or the list of courses."""
         self._inbox.put(command)
 
     def prioritize(self, course_id: int) -> None:
@@ -257,6 +261,8 @@ class IndexerThread(threading.Thread):
                         self._move_to_front(course_id)
                     case ReadVectors() as request:
                         self._report(VectorsRead(request.number, self._read_vectors(request.query)))
+                    case HostUsage(courses=courses) if self._read_ahead is not None:
+                        self._read_ahead.saved.keep_courses(frozenset(courses))
                     case IndexCourse() as part:
                         self._receive_part(part)
                 wait = False
@@ -388,6 +394,8 @@ class IndexerThread(threading.Thread):
                 del snapshots[number]
         self._snapshots = snapshots
         self._on_snapshot()
+        if self._read_ahead is not None and stage > _Stage.READING:
+            self._read_ahead.set_course(course_id, documents, course_index.passages)
 
 
 def _describe_solutions(course: IndexedCourse, contents: IndexCourse) -> tuple[tuple[int, Text], ...]:

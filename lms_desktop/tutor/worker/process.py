@@ -23,9 +23,11 @@ from lms_desktop.protocol.tutor import (
     MAX_FRAME_BYTES,
     NO_ENCODER_STATUS,
     SAMPLE_COURSE,
+    SAVED_SLOTS_FOLDER,
     AuthorisedQuestion,
     Cancel,
     Document,
+    HostUsage,
     IndexCourse,
     Ping,
     Pong,
@@ -38,15 +40,18 @@ from lms_desktop.protocol.tutor import (
     WorkerReport,
 )
 from lms_desktop.resources import resource
+from lms_desktop.system.filesystem import remove_folder
 from lms_desktop.system.subprocesses import exit_with_parent
 from lms_desktop.tutor.llm.loader import is_torch_worthwhile
 from lms_desktop.tutor.llm.model_store import active_model_path
+from lms_desktop.tutor.llm.saved_slots import SavedSlots
 from lms_desktop.tutor.relevance.safety import SafetyClassifier
 from lms_desktop.tutor.retrieval.encoder import EncoderError, load_encoder
 from lms_desktop.tutor.retrieval.reranker import load_optional_reranker
 from lms_desktop.tutor.retrieval.vector_fetcher import VectorFetcher
 from lms_desktop.tutor.worker.generation import GenerationThread
 from lms_desktop.tutor.worker.indexer import IndexerThread
+from lms_desktop.tutor.worker.read_ahead import ReadAhead, UsageMonitor
 from lms_desktop.tutor.worker.retrieval import RetrievalThread
 from lms_desktop.tutor.worker.safety import SafetyThread
 from lms_desktop.wire import decode, encode
@@ -70,10 +75,23 @@ class Worker:
         prefer_addon = not config.light and is_torch_worthwhile(model)
         encoder = load_encoder(prefer_addon)
         reranker, notes = load_optional_reranker(prefer_addon)
-        self._generation = GenerationThread(model, report, notes) if model is not None else None
+        self._read_ahead = None
+        if model is None:
+            remove_folder(folder / SAVED_SLOTS_FOLDER, ignore_errors=True)
+        else:
+            self._read_ahead = ReadAhead(SavedSlots(folder / SAVED_SLOTS_FOLDER), UsageMonitor().is_in_use)
+        self._generation = (
+            GenerationThread(model, report, notes, self._read_ahead) if model is not None else None
+        )
         self._fetcher = VectorFetcher(encoder, report)
         self._indexer = IndexerThread(
-            folder, encoder, report, lambda: self._retrieval.on_snapshot(), reranker, self._fetcher
+            folder,
+            encoder,
+            report,
+            lambda: self._retrieval.on_snapshot(),
+            reranker,
+            self._fetcher,
+            self._read_ahead,
         )
         self._retrieval = RetrievalThread(self._indexer, self._generation, report)
         self._safety = SafetyThread(SafetyClassifier(encoder), report)
@@ -114,6 +132,9 @@ class Worker:
                 self._retrieval.cancel(request_id)
             case IndexCourse() | ReadVectors() as command:
                 self._indexer.submit(command)
+            case HostUsage() as usage if self._read_ahead is not None:
+                self._read_ahead.usage = usage
+                self._indexer.submit(usage)
             case VectorsFetched() as reply:
                 self._fetcher.replies.put(reply)
 
