@@ -83,17 +83,15 @@ def external_link(selector: str, url: str, *content: Content) -> Element:
     return h(selector, content, href=url, target="_blank", rel="noopener noreferrer")
 
 
-def highlight(
-    element: Element, spans: Sequence[tuple[int, int]], tag: str = "mark", offset: int = 0
-) -> Element:
-    """Return a copy in which the ordered (start, end) ranges of `element.text` are wrapped in `tag`."""
+def embolden(element: Element, spans: Sequence[tuple[int, int]], offset: int = 0) -> Element:
+    """Return a copy in which the ordered (start, end) ranges of `element.text` are bold."""
 
     def split(text: str, first: int) -> Iterator[Element | str]:
         done = 0
         for start, end in spans:
             start, end = max(start - first, done), min(end - first, len(text))
             if start < end:
-                yield from (text[done:start], h(tag, text[start:end]))
+                yield from (text[done:start], h("strong", text[start:end]))
                 done = end
         yield text[done:]
 
@@ -102,7 +100,7 @@ def highlight(
         if isinstance(child, str):
             children += split(child, offset)
         else:
-            children.append(child if child.tag == "math" else highlight(child, spans, tag, offset))
+            children.append(child if child.tag == "math" else embolden(child, spans, offset))
         offset += len(child if isinstance(child, str) else child.text)
     return Element(element.tag, element.attrs, children)
 

@@ -50,7 +50,7 @@ MODULES = {
     "safety_languages": "tutor.safety_languages",
     "sample_replies": "tutor.sample_replies",
     "school_year": "school_year",
-    "shared_prompts": "tutor.shared_prompts",
+    "read_ahead": "tutor.read_ahead",
     "spelling": "startup.spelling",
     "stalls": "cluster.stalls",
     "terms": "classroom.terms",

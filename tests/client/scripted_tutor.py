@@ -115,6 +115,8 @@ class ScriptedTutor(NodeClient):
         reason: str = "",
         text: str = f"“{QUOTE}” [1]",
         quotes: Sequence[str] = (QUOTE,),
+        engine: str = "extractive",
+        unsupported: tuple[tuple[int, int], ...] = (),
     ) -> bytes:
         """Return an encoded answer, signed by this machine by default. Record lookups have no text."""
         assert self.node is not None
@@ -128,7 +130,8 @@ class ScriptedTutor(NodeClient):
                 status=status,
                 score=512,
                 reason=reason,
-                engine="extractive" if answered else "",
+                engine=engine if answered else "",
+                unsupported=unsupported,
                 text=text if answered else "",
                 sources=tuple(QuotedPassage(DOCUMENT, 2, quote, 512) for quote in quotes if answered),
             )

@@ -99,7 +99,7 @@ def test_headless_demo_survives_leader_failure_and_saves_artifacts(tmp_path: Pat
     (leader,) = re.findall(r"Node (\w) is the new leader", output)
     assert leader != killed
     assert "Mia Larsen received 18/20" in output
-    answer = output.partition("Answer, quoted from the course:")[2]
+    answer = output.partition("Closest passages in the course:")[2]
     assert re.search(r"\[1\] Coral Reefs.*, page \d", answer)
     assert "too warm" in answer
 

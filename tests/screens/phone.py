@@ -39,7 +39,7 @@ async def capture(page: Page, output: Path) -> None:
     await page.keyboard.press("Enter")
     await page.get_by_text("The answer is complete").first.wait_for()
     await page.evaluate("scrollTo(0, 0)")
-    shots.append(await photograph(page, "From the course materials"))
+    shots.append(await photograph(page, "Closest passage in the course"))
     width, height = shots[0].size
     sheet = Image.new("RGB", (len(shots) * (width + GAP) + GAP, height + 2 * GAP), "#dce0e8")
     for index, shot in enumerate(shots):

@@ -4,7 +4,7 @@ import pytest
 
 from lms_desktop.documents.preview import sanitizer
 from lms_desktop.documents.preview.speech import spoken_text
-from lms_desktop.web.rich_text import MAX_ELEMENTS, highlight, render_content, render_message
+from lms_desktop.web.rich_text import MAX_ELEMENTS, embolden, render_content, render_message
 from tests.web.elements import find
 
 
@@ -74,11 +74,11 @@ def test_oversized_content_is_cut_with_a_notice(unit: str) -> None:
     assert "Only the beginning is shown" in page.text
 
 
-def test_highlights_span_formatting() -> None:
-    answer = render_message("Ice **is very** hot.")
-    marked = highlight(answer, [(7, 15)])
+def test_bold_ranges_span_formatting() -> None:
+    answer = render_message("Ice *is very* hot.")
+    marked = embolden(answer, [(7, 15)])
     assert marked.text == answer.text
-    assert [mark.text for mark in find(marked, "mark")] == ["very", " hot"]
+    assert [mark.text for mark in find(marked, "strong")] == ["very", " hot"]
 
 
 def test_formula_is_aligned_at_the_ampersand_macro_of_pretext() -> None:

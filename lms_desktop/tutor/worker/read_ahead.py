@@ -58,7 +58,7 @@ class UsageMonitor:
         """Return the CPU time of all but the worker's subprocesses. The worker's own indexing counts."""
         times = psutil.cpu_times()
         total_s = times.user + times.system + getattr(times, "nice", 0.0)
-        for child in self._process.children():
+        for child in self._process.children(recursive=True):  # on Windows, Python starts through a launcher
             with suppress(psutil.Error):
                 total_s -= sum(child.cpu_times()[:2])
         return float(total_s)

@@ -4,7 +4,7 @@ from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.tutor.chat import map_spans
 from lms_desktop.school.tutor.tutor import DocumentKind
 from lms_desktop.web.elements import Element, h, link, pill
-from lms_desktop.web.rich_text import highlight, render_message
+from lms_desktop.web.rich_text import embolden, render_message
 from lms_desktop.web.screens.files import FilesAddress, Origin
 
 
@@ -23,5 +23,5 @@ def source_card(source: Source, number: int, course: int) -> Element:
     location = h("a", number > 0 and pill(str(number), "accent"), source.location, href=href)
     quote = render_message(source.quote)
     if source.emphasis:
-        quote = highlight(quote, map_spans(source.quote, quote.text, (source.emphasis,)), "strong")
+        quote = embolden(quote, map_spans(source.quote, quote.text, (source.emphasis,)))
     return h("div.card.source", quote, location)

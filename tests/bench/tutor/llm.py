@@ -46,9 +46,10 @@ def turns(quick: bool) -> Iterator[dict[str, float]]:
     stream, first_tokens = backend.stream, list[float]()
 
     async def timed_stream(prompt: Prompt) -> AsyncGenerator[Chunk, None]:
+        is_answer = not getattr(prompt, "choices", ())  # not the Yes/No question, which older builds lack
         async with aclosing(stream(prompt)) as chunks:
             async for chunk in chunks:
-                if chunk.text and not first_tokens:
+                if is_answer and chunk.text and not first_tokens:
                     first_tokens.append(cpu_seconds())
                 yield chunk._replace(is_stop=chunk.is_stop or (quick and bool(chunk.text)))
 
@@ -76,7 +77,7 @@ def turns(quick: bool) -> Iterator[dict[str, float]]:
     metrics = {"first_token_cpu_s": statistics.median(first)}
     if not quick:
         metrics["answer_cpu_s"] = statistics.median(total)
-        metrics["generated"] = sum(bool(result.answer) for result in answers)
+        metrics["generated"] = sum(bool(result.answer) or result.rejected for result in answers)
         metrics["accepted"] = sum(bool(result.answer) and not result.rejected for result in answers)
     yield metrics
 

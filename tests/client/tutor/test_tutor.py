@@ -15,7 +15,7 @@ from lms_desktop.client.connection.timeouts import UNATTENDED
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, SignedOutError, TutorDisabledError
 from lms_desktop.client.keys.encryption import EXCHANGE, ExchangeContent, encrypt_item
 from lms_desktop.client.session import CommandRef, Session
-from lms_desktop.client.tutor import conversations, tutor, tutor_settings, tutor_trials
+from lms_desktop.client.tutor import conversations, insights, tutor, tutor_settings, tutor_trials
 from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.client.tutor.tutor import TextDelta, TutorAnswered, TutorFailed, TutorRequest, TutorUpdate
 from lms_desktop.protocol import tutor as tutor_protocol
@@ -103,6 +103,22 @@ async def test_exchange_is_stored_once_and_readable_only_by_author_and_staff(cla
             (unreadable,) = await read(other, rows)
             assert unreadable.error
             assert (unreadable.question, unreadable.text, unreadable.sources) == ("", "", ())
+
+
+@async_test
+async def test_a_stored_answer_without_support_reads_as_no_answer(classroom: Classroom) -> None:
+    invention = "Ann Halver discovered it in 1953."
+    async with scripted_session(classroom) as (session, link):
+        fields = {"reason": "on_topic", "engine": "generative", "unsupported": ((0, len(invention)),)}
+        link.script = lambda question: (
+            tutor_protocol.AnswerSigned(link.sign_answer(question, text=invention, **fields)),
+        )
+        live = await await_answer(new_request(session, classroom, "Who discovered binary search?"))
+    stored = (await conversations.list_course_exchanges(classroom.instructor, course=classroom.course))[0]
+    assert stored == live
+    assert (stored.text, stored.reason) == ("", "I found no answer in the course.")
+    (group,) = insights.group_questions([stored], {stored.author}).not_covered
+    assert group.title == "Who discovered binary search?"
 
 
 @async_test

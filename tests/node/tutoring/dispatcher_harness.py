@@ -65,12 +65,13 @@ class Harness:
         course: int | None = None,
         study: StudyTask | None = None,
         turns: tuple[bytes, ...] = (),
+        assignment: int = 0,
     ) -> bytes:
         author = author or self.school.alice
         question = TutorQuestion(
             author=author.number,
             course=self.school.course if course is None else course,
-            assignment=0,
+            assignment=assignment,
             question_id=random_bytes(16),
             time_ms=now_ms(),
             text=text,

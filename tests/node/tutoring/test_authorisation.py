@@ -8,6 +8,7 @@ from lms_desktop.node.errors import PeerError
 from lms_desktop.protocol.peers import CancelRelayedQuestion, PollQuestionUpdates, RelayQuestion
 from lms_desktop.protocol.tutor import QuestionQueued
 from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
+from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.schema import Command, derive_record_id
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode
 from lms_desktop.trust.envelope import encode_payload
@@ -24,6 +25,7 @@ from tests.node.tutoring.cluster import (
     updates_for,
     wait_finished,
 )
+from tests.node.tutoring.dispatcher_harness import Harness
 from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
@@ -259,3 +261,27 @@ async def commit(cluster: TutorCluster, command: Command) -> int:
         )
     )
     return derive_record_id(envelope.author, envelope.client_session, envelope.seq)
+
+
+def test_homework_is_open_until_it_is_due_and_on_its_own_page_until_it_closes() -> None:
+    harness = Harness()
+    school = harness.school
+    hour_ago = now_ms() - 3_600_000
+    dates = {
+        "undated": (NO_DUE_DATE, None),
+        "open": (now_ms() + 3_600_000, None),
+        "due": (hour_ago, None),
+        "closed": (hour_ago, hour_ago),
+    }
+    ids = {}
+    for title, (due, closes) in dates.items():
+        content = Assignment(title, "Solve it.", None, due, "Europe/Oslo", 100, closes=closes)
+        ids[title] = school.execute(school.instructor, AssignmentPublish(school.course, content))
+    harness.apply()
+
+    def past_titles(page: int) -> set[str]:
+        harness.ask(assignment=page)
+        return {title for title in ids if ids[title] in harness.sent[-1].past_assignments}
+
+    assert past_titles(0) == {"due", "closed"}
+    assert past_titles(ids["due"]) == {"closed"}

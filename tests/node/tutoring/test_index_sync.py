@@ -9,12 +9,19 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.errors import translatable
+from lms_desktop.errors import join_texts, translatable
 from lms_desktop.node.tutoring import library as library_module
 from lms_desktop.node.tutoring.active_courses import LEASE_S, ActiveCourses
 from lms_desktop.node.tutoring.index_sync import IndexSync
 from lms_desktop.node.tutoring.library import CourseLibrary
-from lms_desktop.protocol.tutor import DocumentStatus, IndexCourse, IndexProgress, IndexState, WorkerCommand
+from lms_desktop.protocol.tutor import (
+    DocumentStatus,
+    IndexCourse,
+    IndexProgress,
+    IndexState,
+    SolutionsFound,
+    WorkerCommand,
+)
 from lms_desktop.school.courses.materials import FileSet, Material, MaterialEdit, MaterialPublish
 from lms_desktop.school.people.people import Role
 from lms_desktop.trust.manifest import manifest_hash
@@ -153,13 +160,15 @@ async def test_status_outlives_the_worker_until_the_material_changes(tmp_path: P
     indexer.on_worker_ready()
     await eventually(lambda: bool(requests) and indexer._task is None)
     material, note = requests[0].documents[0].document, translatable("The file has no pages.")
+    solves = translatable("Page 2 may solve task 1.")
+    indexer.on_solutions(SolutionsFound(school.course, requests[0].revision, ((material, solves),)))
     indexer.on_progress(
         IndexProgress(school.course, requests[0].revision, "ready", 2, 2, ((material, note),))
     )
     await eventually(lambda: indexer._task is None)
     restarted = start()
     *others, status = restarted.statuses(school.course)
-    assert status == DocumentStatus(material, IndexState.PARTIAL, note)
+    assert status == DocumentStatus(material, IndexState.PARTIAL, join_texts(note, solves))
     known = len(school.entries)
     school.execute(school.instructor, MaterialEdit(material, material, Material("Heaps", text="New")))
     replica.apply(school.entries[known:])

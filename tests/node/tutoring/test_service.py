@@ -11,9 +11,11 @@ from lms_desktop.node.errors import PeerError
 from lms_desktop.node.tutoring import dispatcher
 from lms_desktop.protocol.tutor import (
     SAMPLE_COURSE,
+    SAVED_SLOTS_FOLDER,
     AnswerFailed,
     AnswerSigned,
     AnswerUpdate,
+    HostUsage,
     QuestionQueued,
     RelevanceChecked,
     SourcesRetrieved,
@@ -119,6 +121,24 @@ async def test_gpu_host_role_starts_and_stops_the_worker(tmp_path: Path) -> None
         await eventually(lambda: host.worker_pid is None and not workstation.tutoring._hosts)
         question = cluster.make_question()
         signed_answer(cluster, question, await ask_and_wait(workstation, question), WORKSTATION)
+
+
+@async_test
+async def test_the_app_pauses_reading_ahead_and_untagging_deletes_the_slots(
+    tmp_path: Path,
+) -> None:
+    async with tutor_cluster(tmp_path, hosts=[HOST]) as cluster:
+        host = cluster.node(HOST)
+        courses = (cluster.school.course,)
+        await eventually(lambda: host.tutoring._usage_sent == HostUsage(False, courses))
+        host.tutoring.note_app()
+        await eventually(lambda: host.tutoring._usage_sent == HostUsage(True, courses))
+        await eventually(lambda: host.is_ready)
+        slots = host.folder / "tutor" / SAVED_SLOTS_FOLDER
+        slots.mkdir()
+        (slots / "1.page.passage.0").write_bytes(b"course text")
+        cluster.set_gpu_host(HOST, enabled=False)
+        await eventually(lambda: not slots.exists())
 
 
 @async_test
