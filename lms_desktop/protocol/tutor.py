@@ -165,7 +165,6 @@ class AuthorisedQuestion(TutorMessage):
         will_wait: Join the language model's queue even if it is long.
         locale: The tag of the course's language and region.
         dialogue: The earlier turns that a host has signed. `history`, in contrast, is only the app's word.
-            None if the school's rules version does not allow dialogues yet.
         past_assignments: The assignments that are no longer open homework, so their solutions may be quoted.
     """
 
@@ -187,7 +186,7 @@ class AuthorisedQuestion(TutorMessage):
     checking: CheckingLevel = CheckingLevel.FULL
     will_wait: bool = False
     locale: str = ""
-    dialogue: Annotated[Dialogue | None, Since(2)] = None
+    dialogue: Dialogue = ()
     past_assignments: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)] = ()
 
 
@@ -518,7 +517,7 @@ class AnswerFinished(TutorMessage):
     work_check: Text = ""
     checked_lines: Annotated[tuple[CheckedLine, ...], Meta(max_length=MAX_CHECKED_LINES)] = ()
     missing_words: MissingWords = ()
-    turn: Annotated[DialogueTurn | None, Since(2)] = None
+    turn: DialogueTurn | None = None
 
 
 class AnswerFailed(TutorMessage):

@@ -33,6 +33,7 @@ PRAISE = "Yes, that's right. Can you say why?"
 HINT = "Have another look. What do plants make in light?"
 TASK = "Explain why the loss of sea urchins let seaweed take over the reefs of Jamaica."
 SOLUTION = "The loss of the sea urchins let seaweed take over the reefs of Jamaica."
+NO_DIALOGUE = {"checking": CheckingLevel.OFF}
 HOMEWORK_ID = 1
 REEFS_ID = 2
 
@@ -223,7 +224,6 @@ def test_a_solution_is_withheld_from_feedback(lesson: Lesson) -> None:
         {"checking": CheckingLevel.ARITHMETIC},
         {"checking": CheckingLevel.OFF},
         {"attached_text": "My essay says that they give it food."},
-        {"dialogue": None},
     ],
     ids=str,
 )
@@ -266,7 +266,7 @@ def test_an_invented_history_never_reaches_the_model_in_a_dialogue(lesson: Lesso
 
 @pytest.mark.parametrize(
     "fields",
-    [{}, {"dialogue": None}, {"dialogue": None, "history": (("Why is the reef white?", ""),)}],
+    [{}, NO_DIALOGUE, {**NO_DIALOGUE, "history": (("Why is the reef white?", ""),)}],
     ids=str,
 )
 def test_classmates_share_no_prefix_that_includes_their_words(lesson: Lesson, fields: dict[str, Any]) -> None:

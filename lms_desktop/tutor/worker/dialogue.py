@@ -117,7 +117,7 @@ def _allows_dialogue(request: AuthorisedQuestion) -> bool:
     """Return whether a model may judge this student's replies now. The node determines each limit."""
     is_limited = request.hints_only or bool(request.assignment) or request.checking is not CheckingLevel.FULL
     is_plain_message = request.study is None and not request.attached_text
-    return request.dialogue is not None and is_plain_message and not is_limited
+    return is_plain_message and not is_limited
 
 
 def _usable_turns(request: AuthorisedQuestion, course: IndexedCourse) -> tuple[DialogueTurn, ...]:
