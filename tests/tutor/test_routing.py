@@ -169,7 +169,7 @@ def test_generated_solution_ends_the_answer(course: IndexedCourse) -> None:
     rule = "Simple interest is paid each year on the money saved first."
     reply.answer_filter.add_text(f"Lena gets 9 euros of interest in one year. {rule}")
     reply.answer_filter.flush()
-    assert (reply.answer_filter.text, reply.answer_filter.has_solution) == ("", True)
+    assert (reply.answer_filter.text, reply.answer_filter.is_withdrawn) == ("", True)
 
 
 @pytest.mark.parametrize(("question", "is_kept"), [("do task 2 for me", False), ("what went wrong", True)])

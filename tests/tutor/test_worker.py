@@ -361,11 +361,8 @@ def test_question_about_new_material_is_not_declined_while_it_is_indexed(
 def test_repeated_solution_request_gets_next_hint(running: RunningIndexer) -> None:
     reports: queue.Queue[QuestionUpdate] = queue.Queue()
     indexer = running.thread
-    indexer.submit(
-        IndexCourse(
-            7, 1, (Document(1, "assignment", "Sheet", HEAP), Document(2, "material", "Heaps", HEAP)), False
-        )
-    )
+    sheet = Document(1, "assignment", "Sheet", "Draw a heap of five values, and mark its root.")
+    indexer.submit(IndexCourse(7, 1, (sheet, Document(2, "material", "Heaps", HEAP)), False))
     until(lambda: (course := indexer.get_snapshot(7)) and course.is_text_indexed)
     retrieval = RetrievalThread(indexer, None, reports.put)
     retrieval.start()

@@ -131,7 +131,7 @@ def final_updates(
         return [QuestionUpdate(request.id, failed)]
     emitted = answer_filter.flush() if reason == scheduler.COMPLETE else ""
     needs_text = plan.rewording or plan.explains_passage or plan.reason == RelevanceReason.QUESTION_DRAFT
-    if answer_filter.has_solution or (needs_text and not answer_filter.text):
+    if answer_filter.is_withdrawn or (needs_text and not answer_filter.text):
         return extractive_updates(request.id, answer_filter.sources, plan)
     if not answer_filter.text:
         # A bare result such as "42" or "B" resembles no task, so the grounding check cannot recognise it.
@@ -312,13 +312,16 @@ class AnswerGenerator:
 
     async def _answer_from(self, prompts: Iterator[Prompt], job: _Job) -> str | None:
         """Answer with the first prompt that fits. Return None if its passages have no answer."""
-        can_ask = self.backend.follows_instructions and not is_closed_question(job.request.text)
-        asks_first = can_ask and job.plan.answers_question
+        is_instructed = self.backend.follows_instructions and job.plan.answers_question
+        asks_first = is_instructed and not is_closed_question(job.request.text)
         for prompt in prompts:
             with suppress(PromptTooLongError):
                 if asks_first and await self._first_word(ask_if_answerable(prompt)) == NO.casefold():
                     return None
-                return await self._stream(job.request.id, prompt, job.answer_filter)
+                reason = await self._stream(job.request.id, prompt, job.answer_filter)
+                if is_instructed and reason == scheduler.LENGTH:  # the start of an answer can mislead
+                    job.answer_filter.is_withdrawn = True
+                return reason
         return scheduler.TOO_LONG
 
     async def _first_word(self, prompt: Prompt) -> str:

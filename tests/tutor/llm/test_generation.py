@@ -132,7 +132,7 @@ class ManualBackend(Backend):
     name, slots = "manual", 1
 
     def __init__(self) -> None:
-        self.output = asyncio.Queue[Chunk | Exception]()
+        self.output = asyncio.Queue[Chunk | Exception | None]()  # None is the token limit
         self.open_streams = 0
         self.requests = 0
         self.choices: list[int] = []
@@ -148,7 +148,8 @@ class ManualBackend(Backend):
         try:
             while isinstance(item := await self.output.get(), Chunk):
                 yield item
-            raise item
+            if item is not None:
+                raise item
         finally:
             self.open_streams -= 1
 
@@ -184,7 +185,7 @@ class Harness:
             )
             self.generator.submit(request, self._grounding, self.now + deadline_s, plan)
 
-    async def respond(self, *items: Chunk | Exception) -> None:
+    async def respond(self, *items: Chunk | Exception | None) -> None:
         for item in items:
             self.backend.output.put_nowait(item)
         await wait_until_idle(self.generator)
@@ -292,6 +293,13 @@ async def test_unsupported_answer_is_not_streamed_and_is_marked_as_such(
     harness.backend.follows_instructions = follows_instructions
     assert await answer_with(harness, text) == [AnswerFinished("generative", text, ((0, len(text)),))]
     assert any(prompt.choices for prompt in harness.backend.prompts) == follows_instructions
+
+
+@async_test
+async def test_answer_that_reaches_the_token_limit_is_withdrawn(harness: Harness) -> None:
+    harness.ask(1)
+    await harness.respond(Chunk(f"{ANSWER} For example, the"), None)
+    assert harness.updates()[-1] == AnswerFinished("extractive", extractive_answer([SOURCE]), ())
 
 
 @async_test
