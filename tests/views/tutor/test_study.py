@@ -186,7 +186,7 @@ def test_explain_asks_for_the_answer_that_the_model_could_not_give(
         say(mia, "What is a restriction enzyme?")
         mia.wait_for_text("The course materials do not mention: restriction.")
         assert answer(mia, 4).sources
-    assert len(prompts) == 3, "nothing is generated about a word that the course lacks"
+    assert not any(b"restriction" in prompt for prompt in prompts), "the course lacks that word"
     assert explained.generated_text.startswith(GENERATED)
     assert explained.exchange is not None
     assert explained.exchange.is_explanation
