@@ -113,9 +113,10 @@ class UnconfirmedBlobs:
         marked = list(self._marks())
         if not marked:
             return
-        # A blob that is not whole here came from elsewhere, or was erased. Keeping this disk cannot save it.
-        whole = await asyncio.to_thread(self._store.complete_blobs, marked)
-        lacking = set(marked) if self._store.is_damaged else whole  # An unreadable file may only be locked.
+        # A blob without a manifest here came from elsewhere, or was erased. One that has only lost a chunk,
+        # perhaps to a virus scanner, is still not synced.
+        known = await asyncio.to_thread(lambda: set(filter(self._store.raw_manifest, marked)))
+        lacking = set(marked) if self._store.is_damaged else known  # An unreadable file may only be locked.
         self._unmark(set(marked) - lacking)
         if self._host.is_only_storage_node:
             self._unmark(lacking)

@@ -58,6 +58,20 @@ async def test_linked_file_counts_on_disk_too_until_another_storage_node_has_it(
         await eventually(lambda: not outbox_db.count_unsynced(node.outbox.folder))
 
 
+@async_test
+async def test_file_that_loses_a_chunk_before_it_is_copied_still_counts(tmp_path):
+    async with in_process_cluster(tmp_path) as nodes:
+        node = await nodes.follower()
+        name, manifest = store_blob(node.store, b"main.py", SIZE)
+        with full_disks(nodes, besides=node):
+            await save_checkpoint(node, name)
+            node.store.delete_objects(manifest.hashes)
+
+            await node.work._unconfirmed_blobs._confirm_marked(may_prune=True)
+
+            assert node.work.unsynced_count() == 1
+
+
 @pytest.mark.parametrize("fate", ["pruned", "erased"])
 @async_test
 async def test_file_that_is_no_longer_needed_stops_counting(tmp_path, fate):
