@@ -101,3 +101,9 @@ def process_cpu_seconds(pid: int) -> float:
     except psutil.Error:
         return 0.0
     return float(times.user + times.system + times.children_user + times.children_system)
+
+
+def system_cpu_seconds() -> float:
+    """Return the CPU time of all processes since the computer started."""
+    times = psutil.cpu_times()
+    return float(times.user + times.system + getattr(times, "nice", 0.0))

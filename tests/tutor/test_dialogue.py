@@ -4,22 +4,20 @@ import os
 import shutil
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 from unittest import mock
 
 import pytest
-from msgspec import structs
 
-from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.protocol.sample_replies import load_sample_replies
 from lms_desktop.protocol.tutor import CheckingLevel, Document, RelevanceReason
 from lms_desktop.resources import resource
 from lms_desktop.trust.tutor_messages import DialogueTurn, QuotedPassage, StudyKind, StudyTask
-from lms_desktop.tutor.llm.prompts import DIALOGUE_PROMPT
-from lms_desktop.tutor.standalone import Trial, TrialResult, load_trial_course
-from tests.support.tutor.scripted_model import ScriptedModel, scripted_model
+from lms_desktop.tutor.standalone import Trial, load_trial_course
+from tests.support.tutor.scripted_model import scripted_model
+from tests.tutor.lesson import Lesson
 
 BLEACHING = (
     "Why do corals bleach?",
@@ -36,33 +34,6 @@ SOLUTION = "The loss of the sea urchins let seaweed take over the reefs of Jamai
 NO_DIALOGUE = {"checking": CheckingLevel.OFF}
 HOMEWORK_ID = 1
 REEFS_ID = 2
-
-
-@dataclass
-class Lesson:
-    """A conversation on the course's page, in which the test chooses what the model writes."""
-
-    trial: Trial
-    model: ScriptedModel
-    previous: str = ""
-
-    def say(self, text: str, answer: str | None, **fields: Any) -> TrialResult:
-        """Send the next message. `fields` replace those of its `AuthorisedQuestion`."""
-        self.model.answer = answer
-        self.model.prompts.clear()
-        submit = self.trial._retrieval.submit
-        fields.setdefault("assignment", 0)
-        with mock.patch.object(
-            self.trial._retrieval, "submit", lambda request: submit(structs.replace(request, **fields))
-        ):
-            result = self.trial.ask(TrialQuestion(text, self.previous))
-        self.previous = text
-        return result
-
-    @property
-    def is_in_dialogue(self) -> bool:
-        """Whether the last message reached the model with the instructions for a conversation."""
-        return any(DIALOGUE_PROMPT in prompt for prompt in self.model.prompts)
 
 
 @contextmanager

@@ -12,7 +12,7 @@ from lms_desktop.tutor.ingest.chunking import chunk_page
 from lms_desktop.tutor.llm.prompts import DIALOGUE_PROMPT
 from lms_desktop.tutor.standalone import Trial, TrialResult, load_trial_course
 from tests.support.tutor.scripted_model import scripted_model
-from tests.tutor.test_dialogue import Lesson
+from tests.tutor.lesson import Lesson
 
 HOMEWORK_ID = 1
 TRAIN = "A train travels 240 km in 4 hours. Calculate its average speed."

@@ -151,7 +151,7 @@ def final_updates(
 
 
 @dataclass(frozen=True, slots=True)
-class _Job:
+class _AnswerJob:
     """A request with what the model needs to answer it. `salt` is its author's `cache_salt`."""
 
     request: AuthorisedQuestion
@@ -235,7 +235,7 @@ class AnswerGenerator:
             return
         pseudonym = self._pseudonyms.setdefault(request.student, len(self._pseudonyms) + 1)
         answer_filter = self._create_filter(request, grounding, plan)
-        job = _Job(request, plan, answer_filter, cache_salt(pseudonym))
+        job = _AnswerJob(request, plan, answer_filter, cache_salt(pseudonym))
         task = self._tasks[request.id] = asyncio.create_task(self._answer(entry, job, deadline))
         task.add_done_callback(partial(self._finish, request, entry, answer_filter, plan))
 
@@ -292,7 +292,7 @@ class AnswerGenerator:
             stop_at_unsupported=not self.backend.follows_instructions,
         )
 
-    async def _answer(self, entry: QueueEntry, job: _Job, deadline: float) -> str:
+    async def _answer(self, entry: QueueEntry, job: _AnswerJob, deadline: float) -> str:
         """Wait for a slot, stream the answer and return why it ended."""
         try:
             async with asyncio.timeout(deadline - self._clock()):
@@ -310,7 +310,7 @@ class AnswerGenerator:
         except MemoryError:
             return scheduler.OUT_OF_MEMORY
 
-    async def _answer_from(self, prompts: Iterator[Prompt], job: _Job) -> str | None:
+    async def _answer_from(self, prompts: Iterator[Prompt], job: _AnswerJob) -> str | None:
         """Answer with the first prompt that fits. Return None if its passages have no answer."""
         is_instructed = self.backend.follows_instructions and job.plan.answers_question
         asks_first = is_instructed and not is_closed_question(job.request.text)

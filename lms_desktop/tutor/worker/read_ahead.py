@@ -5,6 +5,7 @@ about therefore come first. Then the courses take turns, each starting with its 
 """
 
 import asyncio
+import os
 import time
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
@@ -16,6 +17,7 @@ from typing import Final
 import psutil
 
 from lms_desktop.protocol.tutor import Document, HostUsage
+from lms_desktop.system.process_timer import find_descendants, process_cpu_seconds, system_cpu_seconds
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.chunking import Passage
 from lms_desktop.tutor.llm.backend import Backend, BackendError
@@ -40,7 +42,6 @@ class UsageMonitor:
     """Tells whether someone may be using this computer, or it runs on a battery."""
 
     def __init__(self) -> None:
-        self._process = psutil.Process()
         self._sampled_at = time.monotonic()
         self._other_cpu_s = self._read_other_cpu_s()
         self._is_busy = True
@@ -56,12 +57,8 @@ class UsageMonitor:
 
     def _read_other_cpu_s(self) -> float:
         """Return the CPU time of all but the worker's subprocesses. The worker's own indexing counts."""
-        times = psutil.cpu_times()
-        total_s = times.user + times.system + getattr(times, "nice", 0.0)
-        for child in self._process.children(recursive=True):  # on Windows, Python starts through a launcher
-            with suppress(psutil.Error):
-                total_s -= sum(child.cpu_times()[:2])
-        return float(total_s)
+        own_s = sum(process_cpu_seconds(child.pid) for child in find_descendants(os.getpid()))
+        return system_cpu_seconds() - own_s
 
 
 def _is_on_battery() -> bool:

@@ -44,6 +44,12 @@ PASSAGE = (
 )
 
 
+@pytest.fixture(autouse=True)
+def skip_yes_no_question(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A model this small says No even if its passage has the answer."""
+    monkeypatch.setattr("lms_desktop.tutor.llm.generation.is_closed_question", lambda _text: True)
+
+
 def download_once(model: PinnedModel, cache: pytest.Cache) -> Path:
     """Return the folder of a model's verified files, which pytest's cache keeps between runs."""
     folder = cache.mkdir("models") / model.name

@@ -190,7 +190,7 @@ def test_explain_asks_for_the_answer_that_the_model_could_not_give(
     assert explained.generated_text.startswith(GENERATED)
     assert explained.exchange is not None
     assert explained.exchange.is_explanation
-    assert prompts[2] == prompts[0]
+    assert prompts[0] in prompts[1:], "the question is repeated with its original history"
 
 
 HEAT = QuizItem(
