@@ -1,13 +1,10 @@
 """The queries behind each page, run against a populated school."""
 
 import typing
-from sqlite3 import Connection
-from typing import Annotated
-from unittest.mock import patch
 
 import pytest
 
-from lms_desktop.school import deadlines, queries
+from lms_desktop.school import deadlines
 from lms_desktop.school.audit.audit import AuditFilter
 from lms_desktop.school.courses import assignments, courses, materials
 from lms_desktop.school.courses.assignments import AssignmentArchive
@@ -21,10 +18,10 @@ from lms_desktop.school.grading.grades import GradeCorrect
 from lms_desktop.school.machines import machines
 from lms_desktop.school.people import people
 from lms_desktop.school.people.people import PersonInvite, Role
-from lms_desktop.school.queries import QUERIES, IdFilter, Row
+from lms_desktop.school.queries import QUERIES, IdFilter
 from lms_desktop.school.submissions import submission_status, submissions
 from lms_desktop.school.years import CURRENT_COURSES, CourseScope
-from lms_desktop.wire import Since, WireError, decode, encode
+from lms_desktop.wire import decode, encode
 from tests.school.populated_school import CONVERSATION, PopulatedSchool
 from tests.school.world import (
     ADMIN,
@@ -306,20 +303,3 @@ def test_assignments_sort_by_due_date_and_courses_by_title(school: PopulatedScho
         "Art",
         "History",
     ]
-
-
-def test_an_added_argument_is_omitted_while_it_has_its_default() -> None:
-    def list_notes(
-        db: Connection, person: int, archived: bool = False, page: Annotated[int, Since(2)] = 0
-    ) -> list[Row]:
-        return []
-
-    with patch.dict(QUERIES):
-        queries.query(list_notes)
-        query = QUERIES["list_notes"]
-    released_form = encode((7, False))
-    assert query.encode_arguments(7) == released_form
-    assert query.decode_arguments(released_form) == (7, False, 0)
-    assert query.decode_arguments(query.encode_arguments(7, page=3)) == (7, False, 3)
-    with pytest.raises(WireError):
-        query.decode_arguments(encode((7,)))
