@@ -27,7 +27,7 @@ from lms_desktop.node.raft.configuration import quorum_value
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.transport.authenticator import MAX_REJECTED_ATTEMPTS
 from lms_desktop.node.transport.peer_transport import ONLINE_TIMEOUT_MS, Address, PeerTransport, Sender
-from lms_desktop.protocol.alarms import GOSSIPED_ALARMS, Capability
+from lms_desktop.protocol.alarms import GOSSIPED_ALARMS, Alarm, Capability
 from lms_desktop.protocol.peers import (
     MAX_REPORTED_ATTEMPTS,
     Header,
@@ -37,6 +37,8 @@ from lms_desktop.protocol.peers import (
     RejectedConnection,
     RollbackSurvivor,
 )
+from lms_desktop.school.rules import active_rules_version
+from lms_desktop.wire import required_version
 
 GOSSIP_INTERVAL_S = 1.0
 LEADER_ROTATION_TICKS = 4
@@ -241,8 +243,16 @@ class Gossip:
             tuple(self._attempts_to_report()[-MAX_REPORTED_ATTEMPTS:]),
             local.announcement,
             local.survivor,
-            storage_alarms=tuple(alarm for alarm in GOSSIPED_ALARMS if alarm in self._host.alarms),
+            storage_alarms=tuple(filter(self._is_reported, GOSSIPED_ALARMS)),
         )
+
+    def _is_reported(self, alarm: Alarm) -> bool:
+        """A peer drops a whole status for one alarm that it does not know, so new ones wait for the rules."""
+        if alarm not in self._host.alarms:
+            return False
+        needed = required_version(alarm)
+        # The alarms about damaged tables must not need those tables.
+        return needed == 1 or needed <= active_rules_version(self._ledger.db)
 
     def _send_if_due(self, machine: int, status: MachineStatus) -> None:
         """Send the status unless the machine got one with the same summary within `REPEAT_TICKS`."""

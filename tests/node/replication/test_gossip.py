@@ -7,7 +7,8 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.node.replication.gossip import Gossip, LocalStatus, PeerReport
-from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.alarms import GOSSIPED_ALARMS, Alarm
+from lms_desktop.wire import RULES_VERSION, required_version
 from tests.node.in_process import VOTERS
 from tests.node.learner_cluster import learner_cluster
 from tests.node.raft_hosts import host_cluster, wait_for_leader
@@ -137,3 +138,18 @@ async def test_routine_reports_of_and_to_a_workstation_are_rare_but_news_is_not_
         with mock.patch.object(host.transport, "last_header", return_value=restarted):
             assert [reports(1), reports(1)] == [1, 0]
         assert reports(6, other_follower) == (2 if from_workstation else 6)
+
+
+@async_test
+async def test_a_status_has_only_the_alarms_that_every_computer_can_decode(tmp_path: Path) -> None:
+    """A peer of the previous release would drop the whole status, and with it the unsynced work."""
+    async with learner_cluster(tmp_path, 1) as cluster:
+        host = (await cluster.leader()).host
+        gossip = Gossip(host, lambda: LocalStatus("", 0, 0))
+        with mock.patch.object(host, "alarms", GOSSIPED_ALARMS):
+            for version in range(1, RULES_VERSION + 1):
+                host.ledger.db.execute("UPDATE school_settings SET rules_version = ?", (version,))
+                status = gossip.local_status()
+                assert required_version(status) <= version
+                assert Alarm.DISK_LOW in status.storage_alarms
+        assert status.storage_alarms == GOSSIPED_ALARMS
