@@ -166,22 +166,13 @@ class MachinesOverview:
         return any(row.machine == machine.machine for row in self.old_entries)
 
     def loss_warnings(self, leaving: Sequence[MachineInfo]) -> list[str]:
-        """Return the roles that end when these machines are removed, and any work that old entries lost.
-
-        Unsynced work is known only if a storage node heard the old entry's last report.
-        """
+        """Return the roles that end when these machines are removed, and any work that old entries lost."""
         old = [row for row in leaving if self.is_old_entry(row)]
         successors = [row for row in self.members if not self.is_old_entry(row) and row not in leaving]
         storage_names = {row.name for row in successors if row.storage_node}
         gpu_host_names = {row.name for row in successors if row.gpu_host}
         warnings = [
-            _warn_about(
-                [row for row in old if row.unsynced],
-                _(
-                    "These computers had unsynced work before they joined again: {names}. Ask their users to "
-                    "check that their latest work is listed."
-                ),
-            ),
+            _warn_about_lost_work(old),
             _warn_about(
                 [row for row in old if row.storage_node and row.name not in storage_names],
                 _("These were storage computers, but their new entries are not: {names}."),
@@ -219,6 +210,15 @@ def _warn_about(machines: Sequence[MachineInfo], text: str) -> str:
     """Fill in the `{names}` of a warning, or return "" if there are no machines."""
     names = sorted({row.name for row in machines})
     return text.format(names=summarize_names(names, shown=MAX_NAMES_IN_FINDING)) if names else ""
+
+
+def _warn_about_lost_work(old_entries: Sequence[MachineInfo]) -> str:
+    """Unsynced work is known only if a storage node heard the old entry's last report."""
+    text = _(
+        "These computers had unsynced work before they joined again: {names}. Ask their users to "
+        "check that their latest work is listed."
+    )
+    return _warn_about([row for row in old_entries if row.unsynced], text)
 
 
 async def load_overview(session: Session, *, include_tutors: bool = True) -> MachinesOverview:
@@ -643,8 +643,12 @@ def format_removal_warning(machine: MachineInfo) -> str:
 
 def check_lab_shutdown(overview: MachinesOverview) -> LabShutdownCheck:
     """Check whether all machines can be shut down together without stranding work."""
-    kept = [item for item in overview.members if _keeps_unsynced_work(item, overview)]
-    unsynced = [item for item in overview.members if item.unsynced and item not in kept]
+    # An old entry can never be turned on again, so nobody may be told to wait for it.
+    old = [item for item in overview.members if overview.is_old_entry(item)]
+    computers = [item for item in overview.members if item not in old]
+    lost_work = _warn_about_lost_work(old)
+    kept = [item for item in computers if _keeps_unsynced_work(item, overview)]
+    unsynced = [item for item in computers if item.unsynced and item not in kept]
     lines = tuple(
         _("{name} has {items}").format(name=item.name, items=_format_item_count(item.unsynced))
         if item.online
@@ -653,22 +657,24 @@ def check_lab_shutdown(overview: MachinesOverview) -> LabShutdownCheck:
         )
         for item in unsynced
     )
-    unseen = tuple(item.name for item in overview.members if not item.online and item.last_seen_ms is None)
-    stay_on = tuple(item.name for item in overview.members if item.storage_node and len(overview.members) > 1)
-    unseen_note = ""
+    unseen = tuple(item.name for item in computers if not item.online and item.last_seen_ms is None)
+    stay_on = tuple(item.name for item in computers if item.storage_node and len(computers) > 1)
+    notes = f" {lost_work}" if lost_work else ""
     if unseen:
         names = ", ".join(unseen)
-        unseen_note = " " + _("Not seen since this computer started: {names}.").format(names=names)
+        notes += " " + _("Not seen since this computer started: {names}.").format(names=names)
     if not lines:
-        text = _("Yes, for the computers that could be checked.") if unseen else _("Yes, all work is synced.")
+        text = _("Yes.") if lost_work else _("Yes, all work is synced.")
+        if unseen:
+            text = _("Yes, for the computers that could be checked.")
         if kept:
             text = _("Yes. This computer keeps {items} until it is on again with the others.")
             text = text.format(items=_format_item_count(kept[0].unsynced))
-        return LabShutdownCheck(True, text + unseen_note, (), unseen, stay_on)
-    storage_nodes = tuple(item.name for item in overview.machines if item.storage_node and not item.online)
+        return LabShutdownCheck(True, text + notes, (), unseen, stay_on)
+    storage_nodes = tuple(item.name for item in computers if item.storage_node and not item.online)
     offline = tuple(item.name for item in unsynced if not item.online and item.name not in storage_nodes)
     text = _("Not yet: {what}.").format(what="; ".join(lines))
-    return LabShutdownCheck(False, text + unseen_note, (*offline, *storage_nodes), unseen, stay_on)
+    return LabShutdownCheck(False, text + notes, (*offline, *storage_nodes), unseen, stay_on)
 
 
 def _describe_unsynced(number: int) -> str:

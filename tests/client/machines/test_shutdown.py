@@ -5,6 +5,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.machines.machines import MachinesOverview, check_lab_shutdown, check_machine_shutdown
 from lms_desktop.protocol.local import MachineInfo, NodeStatus, QuorumShortfall
+from lms_desktop.school.machines.machines import MachineIdentityRow
 
 STATUS = NodeStatus("learner", 1, 1, 5, 5, b"", b"", 0, True, ())
 
@@ -123,3 +124,14 @@ def test_a_computer_that_others_are_waiting_for_is_not_alone() -> None:
     alone = replace(electing, quorum_shortfall=QuorumShortfall(1, ("PC-02",)))
     gateway = MachinesOverview((local,), (), alone, gateway=local.machine)
     assert not check_machine_shutdown(local, gateway).safe
+
+
+def test_nobody_waits_for_the_work_that_a_reimaged_computer_lost() -> None:
+    old = machine("PC-01", was_seen=False, online=False, unsynced=2)
+    rejoined = replace(machine("PC-01"), machine=2)
+    replaced = (MachineIdentityRow(old.machine, old.name, bytes(32), True),)
+
+    check = check_lab_shutdown(MachinesOverview((old, rejoined), (), STATUS, replaced=replaced))
+
+    assert (check.safe, check.needed, check.unknown) == (True, (), ())
+    assert check.text.startswith("Yes. These computers had unsynced work before they joined again: PC-01.")
