@@ -36,6 +36,21 @@ _CLOSURE_TEXTS: Final = {
     ClosureKind.MACHINE: N_("The computer “{name}” stays removed."),
     ClosureKind.KIT: N_("The recovery kit {name} was replaced or suspended, and stays suspended."),
 }
+OPEN_ACCESS_HEADING: Final = N_(
+    "These changes ended someone's access in other records, but the working school lacks them. Repeat them, "
+    "unless a thief made them."
+)
+_OPEN_ACCESS_TEXTS: Final = {
+    ClosureKind.NEW_KIT: N_("The new recovery kit {name} was cancelled."),
+    ClosureKind.DEVICE: N_("The device “{title}” of {name} was removed."),
+    ClosureKind.COURSE_STAFF: N_("{name} left the staff of “{title}”."),
+    ClosureKind.PASSPHRASE: N_("The passphrase of {name} was changed or reset."),
+    ClosureKind.INVITATION: N_("The invitation of {name} was cancelled."),
+    ClosureKind.ROLE: N_("{name} was given a lower role."),
+    ClosureKind.ACCOUNT: N_("The account of {name} was deactivated."),
+    ClosureKind.MACHINE: N_("The computer “{name}” was removed."),
+    ClosureKind.KIT: N_("The recovery kit {name} was replaced or suspended."),
+}
 DAMAGED_STATE_WARNING: Final = N_(
     "The computer that made this backup had damaged data. The school was rebuilt from its history, which is "
     "intact, but may differ from what that computer showed. Check recent accounts, submissions and grades, "
@@ -137,6 +152,8 @@ class RepairSummary:
     @property
     def closures(self) -> list[Closure]:
         """The access that stays closed unless the user reopens it. Nobody is shut out by her own repair."""
+        if self.plan.action is not RepairAction.NEW_EPOCH:
+            return []
         return [each for each in self.plan.closures if not self._shuts_out_user(each)]
 
     def _shuts_out_user(self, closure: Closure) -> bool:
@@ -148,15 +165,26 @@ class RepairSummary:
 
     def describe_closures(self) -> list[str]:
         """Return a line for each of `closures`, with who made the change and when."""
-        lines = []
-        for closure in self.closures:
-            line = describe_closure(closure, self.kit_public)
-            if closure.author_name:
-                when = format_datetime(closure.timestamp, self.plan.history.zone, now_ms())
-                origin = _("Last changed by {name}: {when}.").format(name=closure.author_name, when=when)
-                line = f"{line} {origin}"
-            lines.append(line)
-        return lines
+        return [self._with_origin(describe_closure(each, self.kit_public), each) for each in self.closures]
+
+    def _describe_open_access(self) -> list[str]:
+        """Name the ended access that a working school lacks.
+
+        It is not closed unasked, because the repair that started that school may have reopened it on purpose.
+        """
+        lines = [
+            self._with_origin(_(_OPEN_ACCESS_TEXTS[each.kind]).format(name=each.name, title=each.title), each)
+            for each in self.plan.closures
+            if each.author_name or each.kind is not ClosureKind.MACHINE  # Another repair only gave it up.
+        ]
+        return [_(OPEN_ACCESS_HEADING), *lines] if lines else []
+
+    def _with_origin(self, line: str, closure: Closure) -> str:
+        if not closure.author_name:
+            return line
+        when = format_datetime(closure.timestamp, self.plan.history.zone, now_ms())
+        origin = _("Last changed by {name}: {when}.").format(name=closure.author_name, when=when)
+        return f"{line} {origin}"
 
     def describe_closure_effects(self) -> list[str]:
         """Say what keeping all of `closures` asks of the user."""
@@ -176,6 +204,12 @@ class RepairSummary:
             lines.append(_("You get a new passphrase in the next step."))
         if reset - {self.administrator}:
             lines.append(_("People whose passphrase or invitation is listed will need a new invitation."))
+        if reset:
+            text = _(
+                "Grades and other changes that were made with those passphrases in the records that are set "
+                "aside cannot be sent again, and must be redone."
+            )
+            lines.append(text)
         if ClosureKind.COURSE_STAFF in kinds and self.kit_public:
             lines.append(_("A course that would have no instructor passes to you."))
         if ClosureKind.KIT in kinds:
@@ -210,6 +244,8 @@ class RepairSummary:
             lines = [
                 _("The school is working, so its records stay as they are. Only missing files are added.")
             ]
+        if plan.action is not RepairAction.NEW_EPOCH:
+            lines += self._describe_open_access()
         if self.needs_administrator:
             lines.insert(0, _(ADMINISTRATOR_WARNING))
         if self.newest_backup_ms is None:

@@ -109,6 +109,7 @@ async def test_a_stolen_passphrase_stays_closed_and_its_owner_gets_back_in(class
 
     summary, new_sign_in = await go_back(classroom, until_ms)
     assert new_sign_in is None
+    assert any("cannot be sent again" in line for line in summary.describe_closure_effects())
     (line,) = summary.describe_closures()
     assert line.startswith(f"The old passphrase of {omar.name} stays invalid. Last changed by {omar.name}")
     with pytest.raises(SignInError, match="has been reset"):
@@ -275,6 +276,15 @@ async def test_choosing_between_histories_closes_only_what_the_other_one_ended(c
         teacher = await sign_in(school, "omar", new)
         await set_staff(teacher, course=classroom.course, people=[teacher.person.number, nora.person.number])
         await people.set_active(admin, person=yusuf.number, active=False)
+
+        repair = Repair.on_node(new.link, kit_and_ines(classroom), [tmp_path / "newer"])
+        await repair.search((await new.link.hello()).cluster_id)
+        (working,) = (history for history in await repair.list_histories() if history.epoch == 2)
+        keeping = await repair.prepare(working)
+        await repair.cancel()
+        assert keeping.closures == []
+        (line,) = (line for line in keeping.describe() if mia.name in line)
+        assert line.startswith(f"The account of {mia.name} was deactivated. Last changed by")
 
         summary = await repair_school(
             new.link, kit_and_ines(classroom), tmp_path / "newer", choose=lambda history: history.epoch == 1
