@@ -30,6 +30,7 @@ class GatewayLimits(NamedTuple):
             time.
         submissions: Each submission costs one unit per started 4 KiB of its signed command. Other `commands`
             are counted in the same way.
+        autosave_bytes: Typed answers. They have their own quota, so that typing never blocks a submission.
         backlog: With this many writes waiting in the node, only submissions are accepted.
         http_requests: Per address, which a whole school may share.
         page_bytes: The page's files, per address. Further requests wait for up to `page_wait_s`.
@@ -44,6 +45,7 @@ class GatewayLimits(NamedTuple):
     query_ms: Rate = Rate(10_000, 100)
     safety_checks: Rate = Rate(120, 600)
     upload_bytes: Rate = Rate(500_000_000, DAY_S)
+    autosave_bytes: Rate = Rate(200_000_000, DAY_S)
     download_bytes: Rate = Rate(5_000_000_000, DAY_S)
     submissions: Rate = Rate(100, DAY_S)
     commands: Rate = Rate(600, DAY_S)

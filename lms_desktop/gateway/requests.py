@@ -11,6 +11,7 @@ from msgspec import Raw
 from msgspec.structs import replace
 
 import lms_desktop.school.registry  # noqa: F401
+from lms_desktop.client.autosaves.synced_autosaves import TYPED_ANSWER_TOPIC
 from lms_desktop.client.connection.link import Link
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.gateway.errors import FAILED, require
@@ -25,6 +26,7 @@ from lms_desktop.protocol.gateway import (
     Refusal,
     split_chunk,
 )
+from lms_desktop.protocol.latest_values import ListValueReplicas, PutValue, ReadValues, ValueAck, ValuePage
 from lms_desktop.protocol.rpc import HandlerRegistry, Request, ResponseT
 from lms_desktop.protocol.tutor import AnswerFailed, AnswerUpdate
 from lms_desktop.school.audit.rejections import RejectionSeen, UnsentWorkReport
@@ -56,6 +58,7 @@ from lms_desktop.school.submissions.submissions import Submission, SubmissionWit
 from lms_desktop.school.tutor.tutor import TutorExchange
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.item_encryption import encrypted_size
+from lms_desktop.trust.latest_value import QUARANTINE_PREFIX, LatestValue
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.wire import WireError, decode, encode
@@ -91,6 +94,7 @@ _READABLE_KINDS: Final = frozenset(
 )
 MAX_ARGUMENT_BYTES: Final = 256 << 10
 MIN_UPLOAD_COST: Final = 64 << 10
+MIN_AUTOSAVE_COST: Final = 8 << 10
 COMMAND_UNIT_BYTES: Final = 4 << 10
 PIECE_REFUND: Final = 0.75
 """The fraction of a call's rate-limit cost that is refunded when a file piece needs no call to the node."""
@@ -104,6 +108,7 @@ class Bulkhead(Enum):
 
     QUERY = (2, 1)
     UPLOAD = (3, 1)
+    AUTOSAVE = (32, 2)
     DOWNLOAD = (16, 2)
     TUTOR = (150, 4)
     OTHER = (64, 4)
@@ -163,6 +168,7 @@ class StudentRequests:
         self._query_ms = TokenBucket(limits.query_ms)
         self._safety_checks = TokenBucket(limits.safety_checks)
         self._upload_bytes = TokenBucket(limits.upload_bytes)
+        self._autosave_bytes = TokenBucket(limits.autosave_bytes)
         self._download_bytes = TokenBucket(limits.download_bytes)
         self._submissions = TokenBucket(limits.submissions)
         self._commands = TokenBucket(limits.commands)
@@ -190,6 +196,9 @@ class StudentRequests:
         register(local.GetCommand, self._get_own_command)
         register(local.GetCommandResult, self._call_as_author)
         register(local.GetReceipt, self._get_receipt)
+        register(ListValueReplicas, self._call)
+        register(ReadValues, self._read_values)
+        register(PutValue, self._put_value)
         register(PutPiece, self._put_piece)
         register(FetchPiece, self._fetch_piece)
         register(local.PutChunk, self._put_chunk)
@@ -325,6 +334,26 @@ class StudentRequests:
         if request.author != self.student:
             await self._require_visible(get_collector, derive_record_id(*request.key))
         return await self._call(request)
+
+    # --- Autosaves. Only the student's own typed answers pass, and never workspaces or quiz answers. ---
+
+    async def _read_values(self, request: ReadValues) -> ValuePage:
+        query = request.request
+        require(query.author == self.student and query.subject)
+        require(query.topic.removeprefix(QUARANTINE_PREFIX) == TYPED_ANSWER_TOPIC)
+        require(self._download_bytes.take(0), Refusal.QUOTA)
+        page = await self._call(request)
+        self._download_bytes.charge(sum(len(raw) for raw, _ages in page.values))
+        return page
+
+    async def _put_value(self, request: PutValue) -> ValueAck:
+        """Relay a version of a typed answer. The node verifies its signature, and has a quota of its own."""
+        value = LatestValue.parse(request.value)
+        require(value.author == self.student and value.topic == TYPED_ANSWER_TOPIC)
+        require(not (value.blobs or value.blob_bytes or value.attempt))
+        await self._require_visible(get_assignment, value.subject)
+        with _spending(self._autosave_bytes, max(len(request.value), MIN_AUTOSAVE_COST)):
+            return await self._call(request, Bulkhead.AUTOSAVE)
 
     # --- Blobs ---
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import hashlib
 import logging
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
@@ -26,6 +27,7 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.gateway import Refusal
 from lms_desktop.protocol.local import Changed, ItemChanged
 from lms_desktop.trust.devices import DeviceKey
+from lms_desktop.web.answers import BrowserAnswers
 from lms_desktop.web.elements import Element
 from lms_desktop.web.file_cache import FileCache, FileListing, WorkStorage
 from lms_desktop.web.photos import PhotoEditor
@@ -93,7 +95,8 @@ class App:
         self.prefetched_files: dict[str, FileListing] = {}
         """What this tab has tried to download, by item, so that a full device does not do so repeatedly."""
         storage = WorkStorage(storage, self.files)
-        self.uploads = UploadQueue(storage, folder, self._owner, self.session, self.emit)
+        self.answers = BrowserAnswers(storage, self._owner, self._session_of, lambda: self.emit("answer"))
+        self.uploads = UploadQueue(storage, folder, self._owner, self.session, self.emit, self._on_accepted)
         self.is_course_rtl = False  # for the open screen, whose parts load separately
         self.prefetch_lock = asyncio.Lock()
         self.new_replies: dict[int, float] = {}
@@ -114,6 +117,7 @@ class App:
         self._secret = b""
         self._expires_ms = 0
         self._clearing: asyncio.Task[None] | None = None
+        self._syncing: asyncio.Task[None] | None = None
         self._link: GatewayClient | None = None
         self._session: Session | None = None
         self._problem: ClientError | None = None
@@ -136,6 +140,7 @@ class App:
         finally:
             sending.cancel()
             await asyncio.wait([sending])
+            await self.answers.close()
             await self._disconnect()
 
     def wake(self, pairing_link: str = "") -> None:
@@ -156,6 +161,21 @@ class App:
         self._wake.set()
         raise (self._problem or _unpaired_error()).with_traceback(None)
 
+    async def _session_of(self, owner: str) -> Session:
+        session = await self.session()
+        if _owner_of(session) != owner:
+            raise _unpaired_error()
+        return session
+
+    async def _on_accepted(self, assignment: int, submitted: bytes) -> None:
+        """Delete the typed answer that the school has accepted, unless the student is revising it."""
+        answer = await self.answers.open(assignment)
+        if not (answer.is_started or assignment in await self.selections.load_all()):
+            await answer.autosave.load()  # so that the slots of earlier visits are freed too
+            if not answer.is_started:
+                await answer.autosave.clear(hashlib.sha256(submitted).digest())
+                await answer.autosave.sync()
+
     async def pair(self, link: str) -> None:
         """Pair with a link or a bare code. Raises `ClientError`, also if a working pairing exists."""
         self._pairing_link = link or " "
@@ -168,6 +188,7 @@ class App:
         async with self._lock:
             device = await self._read_device()
             self.uploads.stop_sending()
+            await self.answers.close()
             owned = await self._storage.names(device.owner) if device.owner else []
             await self._storage.write(dict.fromkeys([_DEVICE_KEY, *owned]))
             await self._clear_copies()
@@ -322,7 +343,10 @@ class App:
         self._link = None
         self._session = None
         self.scans.clear()
+        if self._syncing is not None:
+            self._syncing.cancel()
         if session is not None:
+            await self.answers.close()
             session.sign_out()
             self._set_problem(_unpaired_error())
         if link is not None:
@@ -358,6 +382,9 @@ class App:
             if self._problem is not None:
                 self._announce_change()
                 self.uploads.wake(is_reconnection=True)
+                self.emit("resumed")
+            if self.status.state != "online":
+                self._syncing = asyncio.create_task(self.answers.sync_all())
         elif _is_unpaired(problem):
             problem = notice if isinstance(notice, SignInError) else problem
             status = DeviceStatus("unpaired", problem.message, problem.hint)

@@ -9,6 +9,7 @@ MAX_PIXELS: Final = 3_200_000
 """The most pixels in a reduced photo: about 1550 by 2070, or 180 dots per inch for a sheet of A4."""
 JPEG: Final = "image/jpeg"
 PNG: Final = "image/png"
+PDF: Final = "application/pdf"
 
 _JPEG_EXTENSIONS: Final = ("jpg", "jpeg", "jpe")
 _HEIF_EXTENSIONS: Final = ("heic", "heif")
@@ -33,7 +34,10 @@ class PhotoEditor(Protocol):
         """Copy an image, turned clockwise by quarter `turns`. Returns None if it cannot be decoded."""
 
     async def combine(self, images: Sequence[tuple[bytes, str]]) -> bytes | None:
-        """Return a PDF with a page for each (image, media type), or None if that fails."""
+        """Return a PDF with a page for each (image, media type), or None if that fails.
+
+        If the first item is a `PDF`, the images are appended to it.
+        """
 
 
 def reduced_type(name: str) -> str:

@@ -8,7 +8,7 @@ import asyncio
 import hashlib
 import tempfile
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from enum import IntEnum
+from enum import Enum, IntEnum, auto
 from itertools import count
 from pathlib import Path, PurePosixPath
 from typing import Annotated, Final, NamedTuple
@@ -25,12 +25,14 @@ from lms_desktop.client.files.preflight import (
     check_size,
     inspect_candidates,
 )
+from lms_desktop.client.submissions.submit import attachment_names
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _
 from lms_desktop.school.limits import MAX_SUBMISSION_BYTES
+from lms_desktop.text.prose import ANSWER_FILE_NAME
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, FileEntry
-from lms_desktop.web.photos import JPEG, PhotoEditor, reduced_name, reduced_type
+from lms_desktop.web.photos import JPEG, PDF, PhotoEditor, reduced_name, reduced_type
 from lms_desktop.web.storage import DeviceStorage
 from lms_desktop.web.uploads import ChosenFile, UploadQueue, missing_work_error
 from lms_desktop.wire import Count, Record, WireError, decode, encode
@@ -46,6 +48,15 @@ class PhotoFormat(IntEnum):
     """Images are sent as separate files. Only photos and rotated images are replaced by reduced copies."""
     PDF = 1
     ORIGINAL = 2
+
+
+class FileSource(Enum):
+    """Where a chosen file comes from."""
+
+    PICKER = auto()
+    CAMERA = auto()
+    LAST_VERSION = auto()
+    """It has been submitted before, so it is sent again byte for byte unless the student changes it."""
 
 
 class SelectedFile(Record):
@@ -103,9 +114,22 @@ class StoredSelection(Record):
         """The files that are always sent as they are, by name."""
         return sorted((file for file in self.files if not file.reduced), key=lambda file: file.name)
 
+    @property
+    def extended_pdf(self) -> SelectedFile | None:
+        """The PDF of the last version to which the images are appended, if they are sent as one PDF."""
+        if self.format is not PhotoFormat.PDF or not self.images:
+            return None
+        kept = [file for file in self.files if file.original.is_carried_over and not file.problem]
+        pdfs = [file for file in kept if file_type(file.name) is FileType.PDF]
+        return pdfs[0] if len(pdfs) == 1 and (self.pdf_name or pdfs[0].name == DEFAULT_PDF_NAME) else None
+
     def outgoing(self) -> list[OutgoingFile]:
         """Describe the files to send. Submissions are sorted by name, so images are numbered if necessary."""
-        if self.format is PhotoFormat.PDF and self.images:
+        extended = self.extended_pdf
+        other_files = [file for file in self.other_files if file is not extended]
+        if extended is not None:
+            images = [_as_pdf([extended, *self.images], extended.name)]
+        elif self.format is PhotoFormat.PDF and self.images:
             images = [_as_pdf(self.images, self.pdf_name or DEFAULT_PDF_NAME)]
         else:
             images = [_as_file(image, self.format) for image in self.images]
@@ -113,8 +137,8 @@ class StoredSelection(Record):
         if names != sorted(names):
             digits = max(2, len(str(len(names))))
             names = [f"{number:0{digits}}_{name}" for number, name in enumerate(names, 1)]
-        others = [_as_file(file, PhotoFormat.ORIGINAL) for file in self.other_files]
-        names = portable_paths([*(file.name for file in self.other_files), *names])
+        others = [_as_file(file, PhotoFormat.ORIGINAL) for file in other_files]
+        names = portable_paths([*(file.name for file in other_files), *names])
         return [
             file._replace(checked=_renamed(file.checked, name))
             for file, name in zip([*others, *images], names, strict=True)
@@ -157,7 +181,12 @@ class SelectionStore:
         return selections
 
     async def add(
-        self, assignment: int, title: str, pdf_name: str, file: ChosenFile, *, is_from_camera: bool = False
+        self,
+        assignment: int,
+        title: str,
+        pdf_name: str,
+        file: ChosenFile,
+        source: FileSource = FileSource.PICKER,
     ) -> None:
         """Add a file to an assignment's selection, replacing any file of the same name.
 
@@ -170,7 +199,7 @@ class SelectionStore:
             name = _choose_name(file, selection.files)
             if name is None:
                 return
-            added, contents = await self._prepare(ChosenFile(name, file.data), is_from_camera)
+            added, contents = await self._prepare(ChosenFile(name, file.data), source)
             files = (*(other for other in selection.files if other.name != name), added)
             check_count(len(files), MAX_SUBMISSION_FILES)
             selection = replace(selection, title=title, pdf_name=pdf_name, files=files)
@@ -205,13 +234,22 @@ class SelectionStore:
         async with self._lock:
             await self._save(replace(await self._require(assignment), files=()))
 
-    async def submit(self, assignment: int, note: str) -> None:
-        """Queue the selection for sending."""
+    async def submit(self, assignment: int, note: str, answer: bytes | None = None) -> None:
+        """Queue the selection for sending.
+
+        Args:
+            answer: The typed answer, which may be empty, or None if the form has no box for one.
+        """
         async with self._lock:
             selection = await self._require(assignment)
             if selection.upload:  # by another tab
                 return
             files = [await self._build(assignment, file) for file in selection.outgoing()]
+            if answer is not None:
+                names = attachment_names([file.name for file in files])
+                files = [ChosenFile(name, file.data) for file, name in zip(files, names, strict=True)]
+            if answer:
+                files.append(ChosenFile(ANSWER_FILE_NAME, answer))
             files.sort(key=lambda file: file.name)
             upload = await self._uploads.add(assignment, selection.title, files, note)
             await self._save(replace(selection, upload=upload))
@@ -232,9 +270,11 @@ class SelectionStore:
         """Return an image's thumbnail, not rotated, or None if it has just been removed."""
         return await self._storage.read(f"{await self._contents_prefix(assignment)}{file_id}/thumbnail")
 
-    async def _prepare(self, file: ChosenFile, is_from_camera: bool) -> tuple[SelectedFile, dict[str, bytes]]:
+    async def _prepare(self, file: ChosenFile, source: FileSource) -> tuple[SelectedFile, dict[str, bytes]]:
         """Check and reduce a file. Returns its record, and the contents to store with it."""
         selected = await asyncio.to_thread(_check, file, self._folder)
+        is_kept = source is FileSource.LAST_VERSION
+        selected = replace(selected, original=replace(selected.original, is_carried_over=is_kept))
         contents = {f"{selected.id}/original": file.data}
         if file_type(file.name) is not FileType.IMAGE:
             return selected, contents
@@ -244,7 +284,8 @@ class SelectionStore:
             return selected, contents
         contents[f"{selected.id}/reduced"] = image.data
         contents[f"{selected.id}/thumbnail"] = image.thumbnail
-        is_photo = media_type == JPEG and (image.is_smaller or (is_from_camera and _EXIF_HEADER in file.data))
+        has_metadata = source is FileSource.CAMERA and _EXIF_HEADER in file.data
+        is_photo = media_type == JPEG and not is_kept and (image.is_smaller or has_metadata)
         reduced = _describe(reduced_name(file.name), image.data)
         return replace(selected, reduced=reduced, is_photo=is_photo), contents
 
@@ -254,13 +295,18 @@ class SelectionStore:
             return ChosenFile(name, await self.original(assignment, file.sources[0].id))
         if file.format is PhotoFormat.REDUCED:
             return ChosenFile(name, await self._rotated(assignment, file.sources[0]))
-        pages = [(await self._rotated(assignment, each), reduced_type(each.name)) for each in file.sources]
+        pages = [await self._pages(assignment, each) for each in file.sources]
         if (pdf := await self._photos.combine(pages)) is None:
             raise InvalidFileError(
                 _("The PDF could not be made."),
                 hint=_("Reload the page while you are online, or send the photos as separate files."),
             )
         return ChosenFile(name, pdf)
+
+    async def _pages(self, assignment: int, file: SelectedFile) -> tuple[bytes, str]:
+        if file.reduced is None:
+            return await self.original(assignment, file.id), PDF
+        return await self._rotated(assignment, file), reduced_type(file.name)
 
     async def _rotated(self, assignment: int, file: SelectedFile) -> bytes:
         """Return an image's reduced copy. It is rotated from the original, so it is compressed only once."""
@@ -361,8 +407,10 @@ def _as_file(file: SelectedFile, photo_format: PhotoFormat) -> OutgoingFile:
 
 
 def _as_pdf(images: Sequence[SelectedFile], name: str) -> OutgoingFile:
-    size = sum(image.reduced.size for image in images if image.reduced)
-    checked = CheckedFile(b"", FileEntry(name, size, _fingerprint(images)), pages=len(images))
+    size = sum((image.reduced or image.original.file).size for image in images)
+    counts = [1 if image.reduced else image.original.pages for image in images]
+    pages = sum(counts) if all(counts) else 0  # A browser does not count the pages of a PDF.
+    checked = CheckedFile(b"", FileEntry(name, size, _fingerprint(images)), pages=pages)
     return OutgoingFile(checked, PhotoFormat.PDF, images)
 
 

@@ -4,7 +4,8 @@
     probe                        written and deleted before pairing, to check that the storage works
     screen/ADDRESS               `screen_cache.ScreenCopy`, of the student who is paired now
     course-file/ITEM/NAME/..     an image, an attachment or a `file_cache.FileListing`, for those screens
-    OWNER/draft/NAME             typed text, in UTF-8
+    OWNER/answer/ASSIGNMENT/..   copies of a typed answer, each a `LocalAnswer` (`answers`)
+    OWNER/draft/NAME             other typed text, in UTF-8, and the answers that 0.5.0 saved
     OWNER/sending/NAME           the latest attempt to send it (`sending`)
     OWNER/selection/ASSIGNMENT   `selections.StoredSelection`
     OWNER/selected/ASSIGNMENT/.. the originals, reduced copies and thumbnails of its files

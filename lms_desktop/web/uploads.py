@@ -55,6 +55,7 @@ from lms_desktop.protocol.gateway import Refusal
 from lms_desktop.protocol.local import GetCommandResult, ItemState, OutboxItem
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Outcome, outcome_message
+from lms_desktop.text.prose import ANSWER_FILE_NAME
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, ClientSessionId, Envelope
 from lms_desktop.trust.item_encryption import generate_item_key
 from lms_desktop.trust.primitives import random_bytes
@@ -138,7 +139,11 @@ class _Delivery:
 
 
 class UploadQueue:
-    """The student's unsent work. Methods need no connection, and raise `ClientError`."""
+    """The student's unsent work. Methods need no connection, and raise `ClientError`.
+
+    Args:
+        on_answer_accepted: Receives the assignment and the bytes of a typed answer that has been submitted.
+    """
 
     def __init__(
         self,
@@ -147,7 +152,9 @@ class UploadQueue:
         owner: Callable[[], Awaitable[str]],
         session: Callable[[], Awaitable[Session]],
         emit: Callable[[str], None],
+        on_answer_accepted: Callable[[int, bytes], Awaitable[None]],
     ) -> None:
+        self._on_answer_accepted = on_answer_accepted
         self._storage = storage
         self._folder = folder
         self._owner = owner
@@ -202,6 +209,18 @@ class UploadQueue:
                 raise missing_work_error()
             files.append(ChosenFile(name, data))
         return files
+
+    async def typed_answer(self, upload_id: str) -> bytes | None:
+        """Return an upload's typed answer, without reading its other files."""
+        upload = await self._load(upload_id)
+        if upload is None or ANSWER_FILE_NAME not in upload.names:
+            return None
+        index = upload.names.index(ANSWER_FILE_NAME)
+        return await self._storage.read(f"{await self._owner()}file/{upload_id}/{index}")
+
+    async def note(self, upload_id: str) -> str:
+        """Return an upload's comment."""
+        return (await self._require(upload_id)).note
 
     async def retry(self, upload_id: str) -> None:
         """Send an upload now, even one that has failed."""
@@ -441,6 +460,8 @@ class UploadQueue:
                 upload_id, stage=UploadStage.FAILED, error=error, client_session=client_session
             )
         else:
+            if answer := await self.typed_answer(upload_id):
+                await self._on_answer_accepted(upload.assignment, answer)
             await self._delete(upload_id)
 
     def _cancel(self, upload_id: str) -> None:

@@ -14,9 +14,12 @@ const byId = (id) => document.getElementById(id);
 const parts = new Map(); // node -> its loading state
 const lifetimes = new Map(); // node -> AbortController
 const otherTabs = openChannel("forms"); // a stale form would overwrite the work that they have saved
+const seenVersions = new WeakMap(); // a synced field -> the version of its text that it was last given
 const announced = new WeakMap();
 let status = { state: "connecting" };
 let formActions = Promise.resolve();
+let keystrokes = 0;
+let composing = null; // the field in which an input method is composing a word
 let touchEnded = Promise.resolve();
 
 const route = () => (location.hash.startsWith("#/") ? location.hash.slice(2) : "");
@@ -48,6 +51,7 @@ function render(parent, content) {
   patch(parent, content ? [content] : [], (node) => {
     const attrs = attrsOf(node);
     if (attrs.file) showFile(node, attrs.file, lifetime(node));
+    if (attrs["data-version"]) seenVersions.set(node, attrs["data-version"]);
     if (attrs["data-reveal"]) node.scrollIntoView({ block: "start" });
     if (attrs.part) {
       parts.set(node, {});
@@ -106,6 +110,23 @@ async function replaceContent(node, content) {
   if (isScreen(node)) enterScreen(node);
 }
 
+/** Give a part's synced field the text that was rendered. See lms_desktop/web/screens/answer.py. */
+function showMergedText(node) {
+  const field = node.querySelector("textarea[data-version]");
+  if (!field || field.closest(".part") !== node) return;
+  const { value, "data-version": version } = attrsOf(field);
+  if (field.value !== value) {
+    if (field === composing) return;
+    const { selectionStart, selectionEnd } = field;
+    const shift = Math.max(0, value.indexOf(field.value));
+    field.value = value;
+    field.setSelectionRange(selectionStart + shift, selectionEnd + shift);
+  }
+  seenVersions.set(field, version);
+}
+
+const seenOf = (field) => (seenVersions.has(field) ? { seen: seenVersions.get(field) } : {});
+
 /** Show the stored copy of a screen or of the navigation, and return whether there is one. */
 async function showCopy(node) {
   const { name, args } = attrsOf(node).part;
@@ -145,9 +166,11 @@ async function load(node) {
   state.isLoading = true;
   if (isFirst) node.ariaBusy = "true";
   const copyShown = isFirst && showCopy(node).finally(showAge);
+  const keystrokesBefore = keystrokes;
   try {
     const content = await call(name, args, { signal, onProgress: progressOf(node) }).finally(() => copyShown);
     await replaceContent(node, content);
+    if (keystrokes === keystrokesBefore) showMergedText(node);
     const updated = status.state === "offline" ? null : Date.now(); // a stored file's age is not known
     Object.assign(state, { updated, isCopy: false, hasFailed: false });
     if (name === "shell.show") call("shell.prefetch", { is_unmetered: isUnmetered() }).catch(console.info);
@@ -290,7 +313,8 @@ document.addEventListener("click", (event) => {
 
 document.addEventListener("submit", (event) => {
   event.preventDefault();
-  act(event.target, Object.fromEntries(new FormData(event.target)));
+  const synced = event.target.querySelector("textarea[data-version]");
+  act(event.target, { ...Object.fromEntries(new FormData(event.target)), ...seenOf(synced) });
 });
 
 document.addEventListener("change", ({ target }) => {
@@ -309,13 +333,20 @@ document.addEventListener("drop", (event) => {
 document.addEventListener("input", ({ target }) => {
   const { input } = attrsOf(target);
   if (!input) return;
-  call(input.name, { ...input.args, text: target.value }).catch((error) => toast(describe(error), "danger"));
-  otherTabs?.postMessage({ fields: { [target.id]: target.value } });
+  keystrokes += 1;
+  const saved = call(input.name, { ...input.args, text: target.value, ...seenOf(target) });
+  saved.catch((error) => toast(describe(error), "danger"));
+  if (seenVersions.has(target)) saved.then(() => otherTabs?.postMessage({ isAnswer: true }), console.info);
+  else otherTabs?.postMessage({ fields: { [target.id]: target.value } });
 });
+
+document.addEventListener("compositionstart", ({ target }) => (composing = target));
+document.addEventListener("compositionend", () => (composing = null));
 
 otherTabs?.addEventListener("message", ({ data }) => {
   fillFields(data.fields);
   if (data.isAction) refresh("uploads");
+  if (data.isAnswer) refresh("answer");
 });
 
 document.addEventListener("keydown", (event) => {
@@ -341,7 +372,9 @@ document.querySelector("#splash p").textContent = messages.loading;
 history.scrollRestoration = "manual";
 history.replaceState({ isFirst: true }, "");
 addEventListener("hashchange", showScreen);
-for (const event of ["changed", "uploads", "files", "tutor", "question"]) subscribe(event, () => refresh(event));
+for (const event of ["changed", "uploads", "files", "tutor", "question", "answer", "resumed"]) {
+  subscribe(event, () => refresh(event));
+}
 subscribe("status", (current) => {
   status = current;
   showScreen();
@@ -351,4 +384,8 @@ for (const event of ["focus", "visibilitychange"]) {
 }
 const refreshIfVisible = () => document.hidden || refresh("changed"); // due dates pass without any event
 document.addEventListener("visibilitychange", refreshIfVisible);
+document.addEventListener("visibilitychange", () => {
+  if (document.hidden) call("answer.sync").catch(console.info);
+  else refresh("resumed");
+});
 setInterval(refreshIfVisible, 60_000);

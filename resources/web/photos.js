@@ -39,11 +39,14 @@ export async function reduce(data, type, maxPixels, turns) {
   }
 }
 
-/** Return a PDF with one page for each [bytes, media type] pair. Each page has the shape of its image. */
+/** Return a PDF with one page for each [bytes, media type] pair. Each page has the shape of its image.
+ * If the first pair is a PDF, the others are appended to it. */
 export async function combine(images) {
   const { PDFDocument } = await import("./vendor/pdf-lib.mjs");
-  const pdf = await PDFDocument.create({ updateMetadata: false });
-  for (const [data, type] of images) {
+  const options = { updateMetadata: false };
+  const isAppending = images[0][1] === "application/pdf";
+  const pdf = await (isAppending ? PDFDocument.load(images[0][0], options) : PDFDocument.create(options));
+  for (const [data, type] of images.slice(isAppending ? 1 : 0)) {
     const image = await (type === "image/png" ? pdf.embedPng(data) : pdf.embedJpg(data));
     const { width, height } = image.scaleToFit(PAGE_SIDE_PT, PAGE_SIDE_PT);
     pdf.addPage([width, height]).drawImage(image, { width, height });

@@ -18,6 +18,7 @@ from lms_desktop.assessment.paper.layout import PrintLayout
 from lms_desktop.client.audit.erasure import erase
 from lms_desktop.client.audit.rejected_text import load_rejected_texts
 from lms_desktop.client.audit.rejections import list_own_rejections
+from lms_desktop.client.autosaves.latest_values import ValueWriter, put_value
 from lms_desktop.client.courses import announcements, course, drafts, images
 from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.courses.materials import add_section
@@ -56,6 +57,7 @@ from lms_desktop.gateway.limits import GatewayLimits, Rate
 from lms_desktop.gateway.requests import COMMANDS
 from lms_desktop.protocol import local
 from lms_desktop.protocol.gateway import PresentPermits, Refusal
+from lms_desktop.protocol.latest_values import GetValues, ListValueReplicas, ReadValues
 from lms_desktop.protocol.rpc import Reply, Request, encode_call
 from lms_desktop.protocol.tutor import AnswerFailed, AnswerSigned, AnswerUpdate
 from lms_desktop.school.courses.announcements import Announcement
@@ -403,6 +405,7 @@ async def test_no_query_rpc_or_command_serves_a_stranger_or_a_classmate(
         "keys": keys,
         "course": [classroom.course, ids[0], 0],
         "students": [people[:1], people[1:2], people[:2]],
+        "people": [people[:1], people[1:2], people[:2]],
         "record_type": list(RECORD_TYPES),
         "accommodations": [(), [(ids[1], student.person.number, None, False, None)]],
         "history": [False],
@@ -447,8 +450,41 @@ async def test_no_query_rpc_or_command_serves_a_stranger_or_a_classmate(
     assert answered - QUERIES.keys() <= {
         *("Hello", "Subscribe", "GetStatus", "GetEntry", "FetchRows", "PresentPermits", "PutPiece"),
         *("ListOutbox", "GetEnvelope", "GetCommand", "GetCommandResult", "GetReceipt"),
+        "ListValueReplicas",
         "GetChunkProgress",  # answered by the device itself
     }
+
+
+@async_test
+async def test_the_only_autosaves_that_pass_are_a_students_own_typed_answers(classroom: Classroom) -> None:
+    student, classmate = classroom.students
+    work = classroom.assignment
+    hidden = await add_secret_work(classroom)
+    await assign_to(classroom.instructor, assignment=hidden, students=[classmate.person.number])
+    async with open_home(classroom, GatewayLimits(autosave_bytes=Rate(10_000, 10**9))) as home:
+        phone = await home.pair(student)
+        ((machine, _is_storage), *_others) = await phone.link.call(ListValueReplicas(False))
+
+        async def put(author: Session, topic: str = "typed-answer", subject: int = work, **fields) -> object:
+            writer = ValueWriter(session=author, topic=topic, subject=subject, ttl_s=60, **fields)
+            return await put_value(phone, await writer.sign(b"text"))
+
+        def read(topic: str, author: int):
+            return phone.link.call(ReadValues(machine, GetValues(topic, work, author)))
+
+        for refused in (
+            put(classmate),
+            put(student, "workspace"),
+            put(student, subject=hidden),
+            put(student, attempt=1),
+            read("typed-answer", classmate.person.number),
+            read("typed-answer", 0),
+            read("workspace", student.person.number),
+        ):
+            assert await refusal_of(refused) == Refusal.NOT_ALLOWED
+        await put(student)
+        assert len((await read("typed-answer", student.person.number)).values) == 1
+        assert await refusal_of(put(student, counter=5)) == Refusal.QUOTA
 
 
 @async_test

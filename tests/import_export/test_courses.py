@@ -537,6 +537,18 @@ def test_canvas_declares_nothing_to_submit_and_an_export_keeps_that(read: Read, 
         assert essay.kind.has_scripts == (types == "on_paper")
 
 
+def test_an_assignment_that_takes_text_and_files_does_so_after_an_import_and_an_export(read: Read) -> None:
+    files = canvas_course()
+    name = "essay/assignment_settings.xml"
+    files[name] = str(files[name]).replace("online_text_entry", "online_text_entry,online_upload")
+    imported = read(files)
+    exported = read(dict(CartridgeWriter(imported).documents()), "export.imscc")
+    for model in (imported, exported):
+        essay = find(model, "Essay").assignment
+        assert essay
+        assert essay.submission_type is SubmissionType.TEXT_AND_FILES
+
+
 def test_a_closing_date_before_the_due_date_is_reported(read: Read, backup: MoodleBackup) -> None:
     backup.add("assign", "Essay", duedate=DUE_S, cutoffdate=DUE_S - DAY_S)
     essay = find(read(backup.finish()), "Essay")

@@ -351,7 +351,7 @@ def _with_calendar(random: Random, total: Total, friday: int) -> Total:
 
     def vary(work: Work) -> Work:
         if random.random() < 0.3:
-            submission_type = random.choice(list(SubmissionType))
+            submission_type = SubmissionType(random.choice(range(5)))  # those of rules version 1
             return replace(work, assignment=replace(work.assignment, submission_type=submission_type))
         return replace(work, granted=((work.submitted, work.submitted - HOUR),)) if work.submitted else work
 

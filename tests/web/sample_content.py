@@ -82,11 +82,11 @@ async def plant_secrets(classroom: Classroom, folder: Path) -> int:
     return graded
 
 
-async def add_essay(classroom: Classroom, due: int = NO_DUE_DATE) -> int:
+async def add_essay(
+    classroom: Classroom, due: int = NO_DUE_DATE, kind: SubmissionType = SubmissionType.TEXT
+) -> int:
     staff = classroom.instructor
-    essay = Assignment(
-        "Essay", "Describe a reef.", None, due, staff.zone, 100, submission_type=SubmissionType.TEXT
-    )
+    essay = Assignment("Essay", "Describe a reef.", None, due, staff.zone, 100, submission_type=kind)
     return (await course.add_assignment(staff, course=classroom.course, content=essay)).record_id
 
 

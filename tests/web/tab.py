@@ -63,6 +63,21 @@ class Tab:
         await self.run(picker.attrs["action"], files=files)
         return await self.refresh("uploads")
 
+    @property
+    def _box(self) -> dict[str, Any]:
+        return next(each.attrs for each in self.root.walk() if "data-version" in each.attrs)
+
+    @property
+    def answer(self) -> str:
+        """The text in the answer box."""
+        return str(self._box["value"])
+
+    async def type(self, text: str, *, refresh: bool = True) -> None:
+        """Replace the text in the answer box."""
+        await self.run(self._box["input"], text=text, seen=self._box["data-version"])
+        if refresh:
+            await self.refresh("answer")
+
     async def wait_for(self, text: str) -> None:
         async def is_shown() -> bool:
             return text in await self.open()

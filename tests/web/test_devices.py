@@ -30,9 +30,14 @@ HOLD_DATABASE = """async () => {
 }"""
 READ_AUTOSAVE = """async () => {
     const storage = await import("./storage.js");
-    const key = (await storage.names("")).find((name) => name.includes("/draft/"));
+    const key = (await storage.names("")).find((name) => name.includes("/answer/"));
     return key && new TextDecoder().decode(await storage.read(key));
 }"""
+WRITE_LATE = """async () => {
+    const storage = await import("./storage.js");
+    await storage.write([["late", new Uint8Array(1)]]).catch(() => {});
+}"""
+READ_LATE = """async () => (await import("./storage.js")).names("late")"""
 IS_ENTER_LEFT_TO_INPUT_METHOD = """(field) => field.dispatchEvent(
     new KeyboardEvent("keydown", { key: "Enter", keyCode: 229, bubbles: true, cancelable: true }))"""
 
@@ -66,6 +71,7 @@ async def test_an_answer_survives_stalled_storage_and_includes_composing_text(
 
         await page.evaluate(HOLD_DATABASE)
         await answer.fill("ज")
+        await page.evaluate(WRITE_LATE)
         await expect(page.locator("#toast")).to_contain_text("storage is not responding")
         await page.evaluate("dispatchEvent(new Event('online'))")
         await wait_for_status(page, "no-storage")
@@ -77,9 +83,9 @@ async def test_an_answer_survives_stalled_storage_and_includes_composing_text(
         await eventually(lambda: page.evaluate(f"({READ_AUTOSAVE})().then(() => true, () => false)"))
         await page.evaluate("dispatchEvent(new Event('online'))")
         await wait_for_status(page, "online")
-        assert not await page.evaluate(READ_AUTOSAVE), "a write that timed out is not applied later"
+        assert not await page.evaluate(READ_LATE), "a write that timed out is not applied later"
         await compose(page, "ल")
-        assert await eventually(lambda: page.evaluate(READ_AUTOSAVE)) == "जल"
+        await eventually(lambda: page.evaluate(f"({READ_AUTOSAVE})().then((text) => text?.includes('जल'))"))
         await answer.evaluate("(field) => field.form.requestSubmit()")  # A click would end the composition.
         arguments = work_id, student.person.number, ()
         (version,) = await eventually(lambda: student.query(list_submission_versions, *arguments))

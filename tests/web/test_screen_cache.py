@@ -10,8 +10,9 @@ from lms_desktop.client.courses import extensions
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.home_access.devices import load_devices, revoke_device
 from lms_desktop.client.home_access.settings import save_access_settings
-from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
+from lms_desktop.client.submissions.answer_autosaves import DIVIDER, AnswerAutosave
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.client.submissions.typed_answers import load_typed_answer
 from lms_desktop.gateway.admission import Admission
 from lms_desktop.school.courses.assignments import list_unseen_assignments
 from lms_desktop.school.courses.materials import Material
@@ -276,7 +277,9 @@ async def test_signing_out_offline_deletes_the_copies_of_every_tab(classroom: Cl
 
 
 @async_test
-async def test_drafts_typed_offline_and_at_school_both_survive_a_submission(classroom: Classroom) -> None:
+async def test_drafts_typed_offline_and_at_school_are_joined_and_deleted_once_submitted(
+    classroom: Classroom,
+) -> None:
     async with paired_phone(classroom) as phone:
         essay = await add_essay(classroom)
         route = f"assignment/{essay}"
@@ -297,11 +300,14 @@ async def test_drafts_typed_offline_and_at_school_both_survive_a_submission(clas
         phone.is_online = True
         async with phone.tab() as app:
             await (tab := Tab(app)).open(route)
-            assert tab.find("value") == "On the bus"
-            await tab.press("Submit", text="On the bus")
+            assert tab.answer == f"In the lab{DIVIDER}On the bus"
+            await tab.type("In the lab, and on the bus")
+            await tab.press("Submit", text=tab.answer)
             await tab.wait_for("Version 1")
-        assert (await load_assignment_details(phone.student, assignment=essay)).current_version
+            await eventually(lambda: not phone.has_files())
+        version = (await load_assignment_details(phone.student, assignment=essay)).current_version
+        assert await load_typed_answer(phone.student, version) == "In the lab, and on the bus"
         reopened = AnswerAutosave(phone.student, essay)
         await reopened.load()
         reopened.stop()
-        assert reopened.answer.text == "In the lab"
+        assert reopened.answer.text == ""

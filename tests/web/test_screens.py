@@ -213,8 +213,8 @@ async def test_work_submitted_at_night_can_be_added_to(lab: Classroom) -> None:
 
             await tab.open(f"assignment/{typed}")
             await tab.press("Submit", text="Un été")
-            await tab.wait_for("Insert your last answer")
-            await tab.press("Insert your last answer")
+            await tab.wait_for("Edit your last version")
+            await tab.press("Edit your last version")
             assert tab.find("value") == "Un été"
 
 
@@ -232,8 +232,9 @@ async def test_a_typed_answer_is_kept_when_the_assignment_closes(classroom: Clas
                 await tab.press("Submit", text=" ")
             await tab.press("Submit", text="Un été")
             await tab.wait_for("Version 1")
-            await tab.run(tab.find("input"), text="chaud")
-            await tab.press("Insert your last answer")
+            await tab.wait_for("Edit your last version")
+            await tab.press("Edit your last version")
+            await tab.type(tab.find("value") + "\n\nchaud")
             await extensions.close_assignment(staff, assignment=work)
             await tab.press("Submit", text=tab.find("value"))
 
@@ -270,7 +271,7 @@ async def test_a_typed_answer_can_be_read_after_the_assignment_changes_to_files(
             await tab.run(tab.find("input"), text="Un été")
             await course.edit_assignment(staff, assignment=work, replaces=work, content=files)
             await tab.wait_for("Take a photo")
-            assert "Un été" in tab.root.text
+            assert tab.answer == "Un été"
 
 
 @async_test

@@ -41,9 +41,11 @@ class Coursework:
     quiz_draft: LoadedRecord[QuizDraft] | None = None
 
     @classmethod
-    def new(cls, course: int, plan_id: int, zone: str, kind: ItemKind) -> Self:
+    def new(cls, session: Session, course: int, plan_id: int, zone: str, kind: ItemKind) -> Self:
         """Return a blank item. A discussion starts ungraded and without a due date."""
         content = Assignment("", "", None, 0, zone, DEFAULT_POINTS if kind is ItemKind.ASSIGNMENT else 0)
+        if kind is ItemKind.ASSIGNMENT and session.supports(SubmissionType.TEXT_AND_FILES):
+            content = replace(content, submission_type=SubmissionType.TEXT_AND_FILES)
         if kind is ItemKind.DISCUSSION:
             content = replace(
                 content,

@@ -8,8 +8,8 @@ import asyncio
 import hashlib
 import secrets
 import time
-from collections.abc import Callable, Iterable
-from typing import Annotated, Final
+from collections.abc import Callable, Iterable, Sequence
+from typing import Annotated, Final, Protocol
 
 from msgspec import Meta
 from msgspec.structs import replace
@@ -26,12 +26,16 @@ from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import ClientError, FileWriteError
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
+from lms_desktop.school.audit.audit import LastErasureRow
 from lms_desktop.school.encrypted_items import ItemPlaintext
 from lms_desktop.school.schema import Timestamp
 from lms_desktop.school.workspaces.workspaces import Dot
 from lms_desktop.wire import Count, Record
 
 SAVE_INTERVAL_S: Final = 0.5
+MAX_REMOTE_RETRY_S: Final = 60.0
+REMOTE_SAVE_INTERVAL_S: Final = 3.0
+"""The interval on a student's own device, where each save costs mobile data and passes the gateway."""
 ACK_WAIT_S: Final = 1.0
 DIVIDER: Final = "\n\n<<<<<<<<<< >>>>>>>>>>\n\n"
 _AUTOSAVE_PREFIX: Final = "answer/"
@@ -104,46 +108,107 @@ async def load_local_answers(session: Session) -> dict[int, LocalAnswer]:
     return {int(name.removeprefix(_AUTOSAVE_PREFIX)): autosave for name, autosave in autosaves.items()}
 
 
+class AnswerDevice(Protocol):
+    """The computer or phone on which one answer is typed. It keeps a copy, and reaches the school."""
+
+    @property
+    def is_remote(self) -> bool:
+        """Whether it reaches the school through the gateway."""
+
+    @property
+    def is_locked(self) -> bool:
+        """Whether syncing must stop."""
+
+    async def wait_until_unlocked(self) -> None:
+        """Wait until the device's copies can be read."""
+
+    async def session(self) -> Session:
+        """Return the student's session. Raises `ClientError` if there is none at present."""
+
+    async def load(self) -> Sequence[LocalAnswer]:
+        """Return the copies that the next `save_soon` replaces. Raises `FileWriteError`."""
+
+    def save_soon(self, local: LocalAnswer | None) -> None:
+        """Write the copy in the background, or delete it if it is None."""
+
+
+class _SchoolComputer:
+    """The `AnswerDevice` of the app."""
+
+    is_remote = False
+
+    def __init__(self, session: Session, assignment: int) -> None:
+        self._session = session
+        self._name = f"{_AUTOSAVE_PREFIX}{assignment}"
+
+    @property
+    def is_locked(self) -> bool:
+        return self._session.locked
+
+    async def wait_until_unlocked(self) -> None:
+        await self._session.wait_for_keys()
+
+    async def session(self) -> Session:
+        return self._session
+
+    async def load(self) -> Sequence[LocalAnswer]:
+        local = await self._session.local_autosaves.load(self._name, LocalAnswer)
+        return [local] if local else []
+
+    def save_soon(self, local: LocalAnswer | None) -> None:
+        self._session.local_autosaves.save_soon(self._name, local)
+
+
 class AnswerAutosave:
     """The signed-in student's answer to one assignment. It can be edited while `load` is still running.
+
+    Args:
+        device: The app's session, or a device that may be without one.
 
     Attributes:
         is_synced: `answer` is on enough computers to survive the loss of this one.
         synced_at: The `TypedAnswer.time` of the last version that was synced, or 0.
+        sent: The last version that reached a school computer, even if it is on no other yet.
         is_delayed: The last attempt to sync failed. `error` gives the reason, if it is known.
         warning: Why earlier work may be missing from `answer`, or "". That work is never overwritten.
         quarantined: Saves from before a passphrase reset that await `resolve_quarantined`.
         on_change: Called after a load or a sync.
     """
 
-    def __init__(self, session: Session, assignment: int) -> None:
+    def __init__(self, device: Session | AnswerDevice, assignment: int) -> None:
         self.answer = TypedAnswer()
+        self.sent = self.answer
         self.is_synced = True
         self.synced_at = 0
         self.is_delayed = False
         self.error = self.warning = ""
         self.on_change: Callable[[], None] = lambda: None
         self.quarantined: list[tuple[ReceivedValue, TypedAnswer]] = []
-        self._session = session
+        self._device = _SchoolComputer(device, assignment) if isinstance(device, Session) else device
         self._assignment = assignment
-        self._name = f"{_AUTOSAVE_PREFIX}{assignment}"
-        self._slot = AutosaveSlot(session)
+        self._slot: AutosaveSlot | None = None
+        self._typed = TypedAnswer()  # the last version that was typed here
+        self._unseen: list[TypedAnswer] = []  # the versions that have been merged in since
         self._replica = secrets.randbits(52) + 1
         self._log_time = self._erasure_stamp = self._ahead_ms = 0
+        self._erasure: LastErasureRow | None = None  # None until the school has been asked
         self._has_read_local = False
         self._lock = asyncio.Lock()
         self._task: asyncio.Task[None] | None = None
 
     async def load(self) -> None:
         """Merge in the student's work from this and all other computers. Failures go to `warning`."""
-        session = self._session
-        await session.wait_for_keys()
+        is_remote = self._device.is_remote
+        await self._device.wait_until_unlocked()
         async with self._lock:
-            local_warning = await self._load_local()
+            local_warning = await self.load_local()
             try:
-                await self._drop_if_erased()
+                session = await self._device.session()
+                await self._drop_if_erased(session)
                 row = await get_assignment(session, self._assignment)
-                saved = await read_saved(session, row, TypedAnswer, session.person.number, thorough=True)
+                saved = await read_saved(
+                    session, row, TypedAnswer, session.person.number, thorough=not is_remote
+                )
             except ClientError as error:
                 self.warning = str(error)
                 self.on_change()
@@ -158,8 +223,17 @@ class AnswerAutosave:
                     "Text saved with your old passphrase arrived after the reset. "
                     "It is not in your answer yet."
                 )
+            was_synced = self.is_synced
             self._merge(answers)
-            self._slot.supersede(received.value for received, _answer in (*saved.values, *included))
+            self._own_slot(session).supersede(
+                received.value for received, _answer in (*saved.values, *included)
+            )
+            if is_remote and self.answer.clock:
+                # A browser reloads often, and each save from a new page takes another slot of the quota.
+                # It therefore saves what it has read only if the school lacks it, or has slots to free.
+                is_stored = answers == [self.answer] and saved.values[0][0].witnessed
+                self._set(self.answer, is_synced=was_synced and is_stored)
+                self.on_change()
 
     async def resolve_quarantined(self, *, keep: bool) -> None:
         """Add the `quarantined` texts below the answer, or delete them. They never replace anything."""
@@ -174,20 +248,27 @@ class AnswerAutosave:
             self._set(replace(self.answer, clock=clock))
         else:
             for received, _answer in self.quarantined:
-                await release_slot(self._session, received.value)
+                await release_slot(await self._device.session(), received.value)
         await self.load()
 
-    def edit(self, text: str, submitted: int = 0) -> None:
-        """Replace the text, which is then saved in the background. See `TypedAnswer` for `submitted`."""
-        if text != self.answer.text:
-            clock = dict(self.answer.clock)
-            now = max(int(time.time() * 1000) + self._ahead_ms, self._log_time + 1)
-            clock[self._replica] = clock.get(self._replica, 0) + 1
-            self._set(
-                TypedAnswer(
-                    text.encode(errors="replace").decode(), tuple(sorted(clock.items())), now, submitted
-                )
-            )
+    def edit(self, text: str, submitted: int = 0, *, seen: Iterable[Dot] | None = None) -> None:
+        """Replace the text, which is then saved in the background. See `TypedAnswer` for `submitted`.
+
+        Args:
+            seen: The clock of the last version that the editor was given, if it can lag behind `answer`.
+                What has been merged in since then is kept beside `text`.
+        """
+        if text == self.answer.text:
+            return
+        clock = dict(sorted([*self._typed.clock, *(self.answer.clock if seen is None else seen)]))
+        clock[self._replica] = dict(self.answer.clock).get(self._replica, 0) + 1
+        now = max(int(time.time() * 1000) + self._ahead_ms, self._log_time + 1)
+        typed = TypedAnswer(
+            text.encode(errors="replace").decode(), tuple(sorted(clock.items())), now, submitted
+        )
+        self._typed = typed
+        self._unseen = [answer for answer in self._unseen if not typed.includes(answer)]
+        self._set(merge_answers([typed, *self._unseen]))
 
     async def clear(self, digest: bytes | None = None) -> None:
         """Delete the text that was submitted here. What was typed elsewhere in the meantime is kept.
@@ -195,7 +276,7 @@ class AnswerAutosave:
         Args:
             digest: The `TypedAnswer.digest` of the submitted text, if the answer may have changed since.
         """
-        await self._load_local()
+        await self.load_local()
         if digest in (None, self.answer.digest):
             self.edit("")
         self.on_change()
@@ -206,9 +287,14 @@ class AnswerAutosave:
             if self.is_synced:
                 return
             try:
-                row = await get_assignment(self._session, self._assignment)
+                session = await self._device.session()
+                if self._device.is_remote and self._erasure is None:  # It was opened offline.
+                    await self._drop_if_erased(session)
+                row = await get_assignment(session, self._assignment)
                 answer = self.answer
-                self.is_delayed = not await self._slot.save(row, answer, wait_s, is_empty=not answer.text)
+                slot = self._own_slot(session)
+                self.is_delayed = not await slot.save(row, answer, wait_s, is_empty=not answer.text)
+                self.sent = answer
                 self.error = ""
                 if not self.is_delayed:
                     self.is_synced = answer is self.answer
@@ -230,57 +316,89 @@ class AnswerAutosave:
             self._task = None
 
     async def _keep_syncing(self) -> None:
-        while not (self.is_synced or self._session.locked):
-            await asyncio.sleep(SAVE_INTERVAL_S)
+        is_remote = self._device.is_remote
+        attempted = None
+        attempted_at = changed_at = 0.0
+        while not (self.is_synced or self._device.is_locked):
+            await asyncio.sleep(REMOTE_SAVE_INTERVAL_S if is_remote else SAVE_INTERVAL_S)
+            now = time.monotonic()
+            if attempted is not self.answer:
+                attempted = self.answer
+                changed_at = now
+            elif is_remote and now - attempted_at < min(attempted_at - changed_at, MAX_REMOTE_RETRY_S):
+                continue  # Exponential backoff, because nothing becomes durable while the lab is off.
+            attempted_at = now
             await self.sync()
 
-    async def _load_local(self) -> str:
-        """Merge in this computer's copy, once. Return why it cannot be read, or ""."""
-        if not self._has_read_local:
-            try:
-                local = await self._session.local_autosaves.load(self._name, LocalAnswer)
-            except FileWriteError as error:
-                return str(error)
-            self._has_read_local = True
-            self._log_time = local.log_time if local else 0
-            self._erasure_stamp = local.erasure_stamp if local else 0
-            self._merge([local.answer] if local else [])
+    def _own_slot(self, session: Session) -> AutosaveSlot:
+        self._slot = self._slot or AutosaveSlot(session)
+        return self._slot
+
+    async def load_local(self) -> str:
+        """Merge in this device's copies. Return why they cannot be read, or "".
+
+        A browser's other tabs write copies too, so only there are they read more than once.
+        """
+        if self._has_read_local and not self._device.is_remote:
+            return ""
+        try:
+            copies = await self._device.load()
+        except FileWriteError as error:
+            return str(error)
+        if (erasure := self._erasure) is not None:
+            copies = [
+                local
+                for local in copies
+                if not (local.log_time and erasure.covers(local.log_time, local.erasure_stamp))
+            ]
+        is_first = not self._has_read_local
+        self._has_read_local = True
+        if is_first and copies:
+            self._log_time = min(local.log_time for local in copies)
+            self._erasure_stamp = min(local.erasure_stamp for local in copies)
+        unknown = [local.answer for local in copies if not self.answer.includes(local.answer)]
+        if is_first or unknown:
+            self._merge([local.answer for local in copies])
+            if self._device.is_remote and any(
+                each.is_synced and each.answer == self.answer for each in copies
+            ):
+                self.is_synced = True  # `load` checks that the school still has it.
             self._save_locally()
         return ""
 
-    async def _drop_if_erased(self) -> None:
+    async def _drop_if_erased(self, session: Session) -> None:
         """Discard the local answer if it predates an erasure of the student's data.
 
         Syncing it would undo the erasure. It is kept if the student has edited it since signing in.
         """
-        session = self._session
         status = await session.status()
         erasure = await own_erasure(session)
         stamp = await session.erasure_stamp()
+        self._erasure = erasure
         is_erased = self._log_time and erasure.covers(self._log_time, self._erasure_stamp)
         if is_erased and self._replica not in dict(self.answer.clock):
             self.answer = TypedAnswer()
+            self._unseen = []
             self.is_synced = True
         self._log_time = max(status.timestamp_ms, erasure.timestamp)
         self._erasure_stamp = stamp
         self._ahead_ms = status.ahead_ms
         self._save_locally()
 
-    def _merge(self, answers: Iterable[TypedAnswer]) -> None:
+    def _merge(self, answers: Sequence[TypedAnswer]) -> None:
+        self._unseen += [answer for answer in answers if not self.answer.includes(answer)]
         # Saving what was read frees the other slots, and encrypts it for the current keys.
         if (merged := merge_answers([self.answer, *answers])) != self.answer:
             self._set(merged)
         self.on_change()
 
-    def _set(self, answer: TypedAnswer) -> None:
+    def _set(self, answer: TypedAnswer, *, is_synced: bool = False) -> None:
         self.answer = answer
-        self.is_synced = False
+        self.is_synced = is_synced
         self._save_locally()
         self.resume()
 
     def _save_locally(self) -> None:
         if self._has_read_local:  # Otherwise it would be overwritten.
             local = LocalAnswer(self.answer, self.is_synced, self._log_time, self._erasure_stamp)
-            self._session.local_autosaves.save_soon(
-                self._name, local if self.answer.text or not self.is_synced else None
-            )
+            self._device.save_soon(local if self.answer.text or not self.is_synced else None)

@@ -27,6 +27,13 @@ def validation_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str,
     yield from _problem_messages(prepared)
 
 
+def removal_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str, str]]:
+    """Yield a warning if the selection leaves out files of the last version."""
+    if dropped := prepared.removed:
+        names = summarize_names([file.name for file in dropped])
+        yield "alert", "warning", _("Removed since your last version: {names}").format(names=names)
+
+
 def _size_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str, str]]:
     if not prepared.files:
         yield "alert", "warning", _("There are no files to submit.")
@@ -69,6 +76,8 @@ def _change_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, st
             yield "info", "accent", text
         else:
             yield "alert", "warning", text
+    if prepared.is_unchanged and prepared.is_attachment:
+        return  # The typed answer may have changed.
     if prepared.is_unchanged:
         yield "alert", "warning", _("No changes since your last submission")
     elif changed := prepared.changed:
@@ -89,9 +98,7 @@ def _selection_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str,
             "accent",
             _("Kept from your last version: {names}").format(names=summarize_names(carried_over)),
         )
-    if dropped := prepared.removed:
-        names = summarize_names([file.name for file in dropped])
-        yield "alert", "warning", _("Removed since your last version: {names}").format(names=names)
+    yield from removal_messages(prepared)
     if prepared.previous_unavailable:
         yield "alert", "warning", _("Your previous files cannot be opened now. Add all your files again.")
     if prepared.excluded:

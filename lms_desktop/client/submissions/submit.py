@@ -31,7 +31,7 @@ from lms_desktop.client.errors import (
 from lms_desktop.client.files.blobs import FileEntry, Progress, upload_files
 from lms_desktop.client.files.destinations import Ambiguity, FileDestination
 from lms_desktop.client.files.download import copy_for_upload
-from lms_desktop.client.files.file_names import fold_name
+from lms_desktop.client.files.file_names import fold_name, portable_paths
 from lms_desktop.client.files.folder_scan import Excluded
 from lms_desktop.client.files.preflight import CheckedFile, check_count, check_size
 from lms_desktop.client.keys.encryption import SUBMISSION, FileListRef, SubmissionContent, encrypt_item
@@ -48,6 +48,7 @@ from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.people.erasures import ErasureStamp
 from lms_desktop.school.submissions.submissions import Submission, SubmissionRow, list_submission_versions
+from lms_desktop.text.prose import ANSWER_FILE_NAME
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope
 from lms_desktop.trust.item_encryption import FileKey, generate_item_key, unwrap_item_key
 from lms_desktop.trust.primitives import random_bytes
@@ -104,6 +105,8 @@ class PreparedSubmission:
         ambiguous: Paths whose location in the submission the student must confirm.
         previous_unavailable: The previous version's files could not be listed.
         added: Names of the files that have appeared in `folders` since the last check.
+        is_attachment: The files accompany a typed answer, which `attach_to_answer` adds when they are sent.
+        previous_answer: In that case, the typed answer of `previous`. It is not among `previous_files`.
     """
 
     files: tuple[CheckedFile, ...]
@@ -118,6 +121,14 @@ class PreparedSubmission:
     previous: SubmissionRow | None = None
     folders: tuple[ChosenFolder, ...] = ()
     added: tuple[str, ...] = ()
+    is_attachment: bool = False
+    previous_answer: FileEntry | None = None
+
+    def with_previous_files(self, files: Sequence[FileEntry]) -> "PreparedSubmission":
+        """Return a copy that is compared with `files`, which are all those of the previous version."""
+        answers = [file for file in files if self.is_attachment and file.name == ANSWER_FILE_NAME]
+        others = tuple(file for file in files if file not in answers)
+        return dataclasses.replace(self, previous_files=others, previous_answer=next(iter(answers), None))
 
     @property
     def size(self) -> int:
@@ -308,13 +319,13 @@ async def empty_selection(
     content = row.content
     starter_files = content.files.files if content.files is not None else ()
     empty = PreparedSubmission((), (), (), content.required_files, content.max_bytes, starter_files)
+    empty = dataclasses.replace(empty, is_attachment=content.kind.takes_text_and_files)
     last = _find_last_version(versions)
     if last is None:
         return empty
     try:
-        return dataclasses.replace(
-            empty, previous_files=(await decrypt_own_details(session, last)).files, previous=last
-        )
+        files = (await decrypt_own_details(session, last)).files
+        return dataclasses.replace(empty, previous=last).with_previous_files(files)
     except (CannotDecryptError, NodeRequestError):  # must not keep the student from submitting
         return dataclasses.replace(empty, previous_unavailable=True)
 
@@ -343,6 +354,40 @@ async def add_previous_files(
     return _with_files([*prepared.files, *copies], prepared)
 
 
+async def attach_to_answer(
+    session: Session, prepared: PreparedSubmission, answer: CheckedFile | None
+) -> PreparedSubmission:
+    """Return the whole submission: the typed `answer`, if there is one, and the attached files.
+
+    Raises:
+        InvalidInputError: The result exceeds the file count or size limit.
+    """
+    names = attachment_names([entry.file.name for entry in prepared.files])
+    files = [
+        replace(entry, file=replace(entry.file, name=name))
+        for entry, name in zip(prepared.files, names, strict=True)
+    ]
+    previous = filter(None, (*prepared.previous_files, prepared.previous_answer))
+    whole = dataclasses.replace(
+        prepared,
+        previous_files=tuple(sorted(previous, key=lambda file: file.name)),
+        is_attachment=False,
+        previous_answer=None,
+    )
+    return await _allow_replacing_lost_files(
+        session, _with_files([*files, answer] if answer else files, whole)
+    )
+
+
+def attachment_names(names: Sequence[str]) -> list[str]:
+    """Return the names of attached files, numbering any that would be mistaken for the typed answer."""
+    clashes = [name for name in names if fold_name(name) == ANSWER_FILE_NAME]
+    others = [name for name in names if name not in clashes]
+    numbered = portable_paths([ANSWER_FILE_NAME, *others, *clashes])[1 + len(others) :]
+    renamed = dict(zip(clashes, numbered, strict=True))
+    return [renamed.get(name, name) for name in names]
+
+
 def _with_files(files: Sequence[CheckedFile], base: PreparedSubmission) -> PreparedSubmission:
     """Return `base` with `files`, sorted by name. Raises InvalidInputError if they exceed a limit."""
     check_count(len(files), MAX_SUBMISSION_FILES)
@@ -363,6 +408,7 @@ def _check_allowed(
     if (
         isinstance(result, InvalidFileError)
         or not content.required_files_only
+        or (content.kind.takes_text and result.file.name == ANSWER_FILE_NAME)
         or matches_requirements(content.required_files, result.file.name)
     ):
         return result

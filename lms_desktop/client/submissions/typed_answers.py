@@ -5,8 +5,15 @@ from pathlib import Path
 
 from lms_desktop.client.courses.file_requirements import matches_requirements
 from lms_desktop.client.errors import FileWriteError, InvalidInputError
+from lms_desktop.client.files.blobs import StoredFiles
+from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.client.session import Session
-from lms_desktop.client.submissions.submit import PreparedSubmission, open_own_submission, prepare_submission
+from lms_desktop.client.submissions.submit import (
+    PreparedSubmission,
+    attach_to_answer,
+    open_own_submission,
+    prepare_submission,
+)
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.submissions.submissions import SubmissionRow
@@ -28,10 +35,12 @@ def accepts_typed_answer(content: Assignment) -> bool:
     return matches_requirements(content.required_files, ANSWER_FILE_NAME) or needs_pdf(content)
 
 
-def check_answer(text: str) -> None:
-    """Raise `InvalidInputError` if an answer is blank or too long."""
+def check_answer(text: str, *, accepts_files: bool = False) -> None:
+    """Raise `InvalidInputError` if an answer is blank or too long. `accepts_files` changes the advice."""
     if not text.strip():
-        raise InvalidInputError(_("Type your answer first."))
+        raise InvalidInputError(
+            _("Type your answer or add a file first.") if accepts_files else _("Type your answer first.")
+        )
     if len(text) > MAX_ANSWER_CHARS:
         raise InvalidInputError(
             _("Shorten your answer to {limit} characters.").format(limit=format_integer(MAX_ANSWER_CHARS))
@@ -48,6 +57,22 @@ async def prepare_typed_answer(
         FileWriteError: The folder cannot be written.
     """
     check_answer(text)
+    path = await _write_answer(text, folder)
+    return _require_changed(await prepare_submission(session, assignment=assignment, paths=[path]))
+
+
+async def prepare_answer_with_files(
+    session: Session, *, text: str, attached: PreparedSubmission, folder: Path
+) -> PreparedSubmission:
+    """Like `prepare_typed_answer`, with attached files. Either the text or the files may be missing."""
+    answer = None
+    if text.strip() or not attached.size:
+        check_answer(text, accepts_files=True)
+        answer = await inspect_file(await _write_answer(text, folder))
+    return _require_changed(await attach_to_answer(session, attached, answer))
+
+
+async def _write_answer(text: str, folder: Path) -> Path:
     path = folder / ANSWER_FILE_NAME
     try:
         await asyncio.to_thread(path.write_bytes, text.encode(errors="replace"))
@@ -55,7 +80,10 @@ async def prepare_typed_answer(
         raise FileWriteError(
             _("Your answer could not be saved."), hint=_("Free some disk space and try again.")
         ) from error
-    prepared = await prepare_submission(session, assignment=assignment, paths=[path])
+    return path
+
+
+def _require_changed(prepared: PreparedSubmission) -> PreparedSubmission:
     if prepared.is_unchanged:
         raise InvalidInputError(_("No changes since your last submission"))
     return prepared
@@ -63,7 +91,11 @@ async def prepare_typed_answer(
 
 async def load_typed_answer(session: Session, version: SubmissionRow) -> str:
     """Return the text of one of the student's submissions, or "" if it was not typed."""
-    submission = await open_own_submission(session, version=version)
+    return await read_typed_answer(await open_own_submission(session, version=version))
+
+
+async def read_typed_answer(submission: StoredFiles) -> str:
+    """Return the typed answer among a submission's files, or ""."""
     for file in submission.files:
         if file.name == ANSWER_FILE_NAME:
             return (await submission.read(file)).decode(errors="replace")

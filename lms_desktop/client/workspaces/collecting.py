@@ -9,10 +9,10 @@ from msgspec.structs import replace
 
 from lms_desktop.client.autosaves.synced_autosaves import read_saved
 from lms_desktop.client.files.blobs import Progress, year_archive_notice
-from lms_desktop.client.grading.grading_list import GradingList, GradingRow
+from lms_desktop.client.grading.grading_list import GradingList, GradingRow, open_submission
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.answer_autosaves import TypedAnswer, merge_answers
-from lms_desktop.client.submissions.submit import submit_contents
+from lms_desktop.client.submissions.submit import attachment_names, submit_contents
 from lms_desktop.client.workspaces import storage
 from lms_desktop.client.workspaces.import_export import files_to_submit
 from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState, conflict_name, merge_all
@@ -32,6 +32,7 @@ class CollectableWork:
         skip_reason: Why nothing will be collected, or "".
         note: Anything else that staff should know first.
         typed: The typed answer in UTF-8. It is the content of the file whose key is empty.
+        kept: The files of the current version that stay attached to a newer typed answer.
     """
 
     row: GradingRow
@@ -40,6 +41,7 @@ class CollectableWork:
     skip_reason: str
     note: str
     typed: bytes = b""
+    kept: Sequence[FileEntry] = ()
 
 
 async def preview_collection(
@@ -57,6 +59,7 @@ async def preview_collection(
     quarantined = {
         received.value.author for received, _save in (*workspaces.quarantined, *answers.quarantined)
     }
+    is_combined = grading_list.row.content.kind.takes_text_and_files
     result = []
     for row in rows:
         autosaves = workspaces.of(row.student)
@@ -64,11 +67,13 @@ async def preview_collection(
         history, has_unreadable = await storage.list_checkpoints(session, grading_list.row, row.student)
         has_unreadable |= row.student in workspaces.unreadable | answers.unreadable
         states, errors = await storage.find_new_states(session, autosaves, history, WorkspaceState())
-        state = _with_answer(await asyncio.to_thread(merge_all, states, now), answer)
+        workspace = await asyncio.to_thread(merge_all, states, now)
+        state = _with_answer(_as_attachments(workspace) if is_combined else workspace, answer)
+        kept = _attachments(grading_list, row) if is_combined and not workspace.files else []
         is_complete = not errors and workspaces.is_complete
         files = files_to_submit(state.files, grading_list.row.content)
         if states or state.files or row.current_submission:
-            reason = _skip_reason(grading_list, row, files, state.time, now)
+            reason = _skip_reason(grading_list, row, files, kept, state.time, now)
         else:
             reason = _("No saved work") if is_complete and not has_unreadable else _("Cannot be collected")
         notes = (
@@ -82,10 +87,26 @@ async def preview_collection(
             ),
         )
         note = " · ".join(text for applies, text in notes if applies)
-        result.append(CollectableWork(row, files, min(state.time, now), reason, note, answer.text.encode()))
+        saved_at = min(state.time, now)
+        result.append(CollectableWork(row, files, saved_at, reason, note, answer.text.encode(), kept))
         if on_progress is not None:
             on_progress(len(result), len(rows))
     return result
+
+
+def _as_attachments(state: WorkspaceState) -> WorkspaceState:
+    names = attachment_names([file.entry.name for file in state.files])
+    files = (
+        replace(file, entry=replace(file.entry, name=name))
+        for file, name in zip(state.files, names, strict=True)
+    )
+    return replace(state, files=tuple(files))
+
+
+def _attachments(grading_list: GradingList, row: GradingRow) -> list[FileEntry]:
+    """Return the files of a student's current version, except the typed answer."""
+    files = grading_list.files.get(row.current_submission or 0, ())
+    return [file for file in files if file.name != ANSWER_FILE_NAME]
 
 
 def _with_answer(state: WorkspaceState, answer: TypedAnswer) -> WorkspaceState:
@@ -102,13 +123,19 @@ def _with_answer(state: WorkspaceState, answer: TypedAnswer) -> WorkspaceState:
 
 
 def _skip_reason(
-    grading_list: GradingList, row: GradingRow, files: Sequence[WorkspaceFile], saved_at: int, now: int
+    grading_list: GradingList,
+    row: GradingRow,
+    files: Sequence[WorkspaceFile],
+    kept: Sequence[FileEntry],
+    saved_at: int,
+    now: int,
 ) -> str:
     if row.is_shared:  # Collecting leftover notes would replace the work that staff confirmed.
         return _("Already submitted")
     if (current := row.current_version) is not None:
         submitted = {(file.name, file.sha256) for file in grading_list.files.get(current.submission, ())}
-        is_same = submitted == {(file.entry.name, file.entry.sha256) for file in files}
+        entries = [*(file.entry for file in files), *kept]
+        is_same = submitted == {(entry.name, entry.sha256) for entry in entries}
         would_become_late = not current.is_late and not current.is_collected and has_passed(row.due, now)
         if is_same or saved_at <= current.queued_at or would_become_late:
             return _("Already collected") if current.is_collected else _("Already submitted")
@@ -129,6 +156,12 @@ async def collect_work(session: Session, work: CollectableWork) -> OutboxItem:
         )
         for file in work.files
     ]
+    if work.kept and row.current_version is not None:
+        current = await open_submission(session, version=row.current_version)
+        contents += [
+            (file, await current.read(file)) for file in current.files if file.name != ANSWER_FILE_NAME
+        ]
+        contents.sort(key=lambda content: content[0].name)
     return await submit_contents(
         session,
         row.assignment,

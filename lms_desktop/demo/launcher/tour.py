@@ -21,7 +21,7 @@ from lms_desktop.demo.content.sorting import write_sorting
 from lms_desktop.demo.launcher.options import LauncherOptions
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool
 from lms_desktop.i18n import N_
-from lms_desktop.school.courses.assignments import SubmissionType, get_assignment, list_assignments
+from lms_desktop.school.courses.assignments import get_assignment, list_assignments
 from lms_desktop.school.grading.grades import list_assignment_grades, list_grades_by_id
 from lms_desktop.school.people.people import list_keys_by_username
 from lms_desktop.school.quizzes.practice_results import PracticeResults
@@ -92,9 +92,7 @@ async def find_open_assignment(session: Session) -> Route:
     statuses = await session.query(list_outstanding_assignments, session.person.number, now, ())
     for status in sorted(statuses, key=lambda status: status.due < now):  # overdue work last
         (row,) = await session.query(get_assignment, status.assignment)
-        takes_any_file = (
-            row.content.submission_type is SubmissionType.FILES and not row.content.required_files
-        )
+        takes_any_file = row.content.kind.takes_files and not row.content.required_files
         if row.quiz is None and takes_any_file and status.accepts_submissions(now):
             return Route("assignment", status.assignment, status.course_title)
     return Route("grades")

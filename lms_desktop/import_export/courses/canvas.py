@@ -105,8 +105,7 @@ def _read_coursework(
 def _submission_type(types: set[str], *, has_text: bool) -> SubmissionType:
     if types <= {"none", "on_paper", "not_graded"}:
         return SubmissionType.PAPER if "on_paper" in types else SubmissionType.NONE
-    is_typed = has_text and not types & {"online_upload", "media_recording"}
-    return SubmissionType.TEXT if is_typed else SubmissionType.FILES
+    return SubmissionType.of(has_text=has_text, has_files=bool(types & {"online_upload", "media_recording"}))
 
 
 def read_assignment(entry: SourceItem, settings: Element, rubrics: Element) -> None:

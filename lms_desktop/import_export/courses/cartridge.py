@@ -444,7 +444,9 @@ class _CartridgeReader:
             float(child(root, "gradable").get("points_possible") or 100) if is_set(root, "gradable") else 0
         )
         formats = root.xpath("submission_formats/format/@type")
-        submission_type = SubmissionType.TEXT if formats and "file" not in formats else SubmissionType.FILES
+        submission_type = SubmissionType.of(
+            has_text=bool(set(formats) - {"file"}), has_files="file" in formats
+        )
         entry.set_assignment(round(points * 100), 0, submission_type=submission_type)
 
     def _read_topic(self, entry: SourceItem, members: list[str]) -> None:

@@ -26,7 +26,7 @@ from lms_desktop.import_export.questions.moodle_export import MoodleExport
 from lms_desktop.import_export.questions.qti_export import QtiExport
 from lms_desktop.import_export.questions.xml_tree import Element
 from lms_desktop.import_export.report import ImportRow
-from lms_desktop.school.courses.assignments import Assignment, GradingType, SubmissionType, TopicMode
+from lms_desktop.school.courses.assignments import Assignment, GradingType, TopicMode
 from lms_desktop.text.content_roles import label_roles
 from lms_desktop.text.html_to_markdown import image_suffix
 from lms_desktop.text.markdown import IMAGE_URL, ITEM_URL, content_to_html
@@ -278,8 +278,10 @@ def _submission_settings(assignment: Assignment) -> Element:
     """
     make = _ASSIGNMENT
     if assignment.expects_work:
-        is_typed = assignment.submission_type is SubmissionType.TEXT
-        return make.submission_formats(make.format(type="text" if is_typed else "file"))
+        formats = ["text"] if assignment.kind.takes_text else []
+        if assignment.kind.takes_files or not formats:
+            formats.append("file")
+        return make.submission_formats(*(make.format(type=name) for name in formats))
     return make.extensions(
         _CANVAS.assignment(
             _CANVAS.points_possible(f"{assignment.points / 100:.2f}"),

@@ -38,6 +38,7 @@ from lms_desktop.school.people.people import (
 from lms_desktop.school.people.recovery_kit import AdministratorAppoint
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import RECORD_KINDS, RECORD_TYPES, record_label
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     COMMAND_SPECS,
     CommandContext,
@@ -429,7 +430,7 @@ class LastErasureRow(Row):
         return stamp < self.mark or log_time < self.timestamp
 
 
-@query
+@query(remote=Remote("people", rows=Scope.NONE))
 def list_last_erasures(db: Database, people: Numbers) -> list[LastErasureRow]:
     """Return the time and log index of each person's latest erasure, with zeros if they have had none."""
     return [

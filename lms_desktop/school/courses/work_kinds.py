@@ -58,6 +58,7 @@ class WorkKind:
         has_scripts: A student's work is a script of scanned pages. They never have a submission.
         expects_work: Students hand the work in through the app, so it can be missing or late.
         takes_files: Students choose files to submit, and staff can require certain files.
+        takes_text: Students get a box in which to type their answer.
         has_workspaces: Students can work in a synced folder, which staff can watch during a lesson.
         can_resubmit: Staff can return the work and ask for a new version.
         can_have_partners: One submission can count for several students, if the assignment allows it.
@@ -78,6 +79,7 @@ class WorkKind:
     has_scripts: bool = False
     expects_work: bool = False
     takes_files: bool = False
+    takes_text: bool = False
     has_workspaces: bool = False
     can_resubmit: bool = False
     can_have_partners: bool = False
@@ -92,6 +94,11 @@ class WorkKind:
     regrade_days: int = 0
     wording: WorkWording = WorkWording()
 
+    @property
+    def takes_text_and_files(self) -> bool:
+        """Whether a submission has a typed answer, with files that are attached to it."""
+        return self.takes_text and self.takes_files
+
 
 FILES: Final = WorkKind(
     has_versions=True,
@@ -105,7 +112,8 @@ FILES: Final = WorkKind(
     can_be_quiz=True,
     has_attempts=True,
 )
-TYPED_ANSWER: Final = replace(FILES, takes_files=False)
+TYPED_ANSWER: Final = replace(FILES, takes_files=False, takes_text=True)
+TYPED_ANSWER_AND_FILES: Final = replace(FILES, takes_text=True)
 # An assignment can be changed to this kind after students have submitted, and then keeps their versions.
 NOTHING_TO_SUBMIT: Final = replace(
     FILES, expects_work=False, takes_files=False, can_resubmit=False, can_have_partners=False

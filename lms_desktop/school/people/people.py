@@ -871,7 +871,7 @@ class PersonSigningKeyRow(Row):
     is_locked_out: bool = False
 
 
-@query
+@query(remote=Remote("people", rows=Scope.NONE))
 def list_signing_keys_of(db: Database, people: Numbers) -> list[PersonSigningKeyRow]:
     """Return the current and former public signing keys of several people, oldest first."""
     sql = """

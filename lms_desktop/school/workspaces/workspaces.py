@@ -46,6 +46,8 @@ class RestoredKeys(RecordContent):
     """
 
     TYPE = "restored-keys"
+    REMOTE = True
+    REMOTE_HISTORY = True
     EDITABLE = False
     POLICY = RecordPolicy(
         label=N_("Access to saved work"),

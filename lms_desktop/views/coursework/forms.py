@@ -16,7 +16,7 @@ from lms_desktop.client.coursework.coursework import DEFAULT_POINTS, Coursework
 from lms_desktop.client.coursework.on_paper import format_readable_warning
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
-from lms_desktop.i18n import _
+from lms_desktop.i18n import N_, _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import (
     Assignment,
@@ -194,16 +194,16 @@ class SubmissionForm(QWidget):
     a program if the assignment has tests or requires a source code file.
     """
 
-    PROGRAM = 2
-    """The position of the choice for a program in the "Students submit" drop-down."""
-    _TYPES = (
-        SubmissionType.FILES,
-        SubmissionType.TEXT,
-        SubmissionType.FILES,
-        SubmissionType.PAPER,
-        SubmissionType.NONE,
+    _PROGRAM = N_("A Python program")
+    _CHOICES = (
+        (N_("A typed answer and files"), SubmissionType.TEXT_AND_FILES),
+        (N_("Files"), SubmissionType.FILES),
+        (N_("A typed answer"), SubmissionType.TEXT),
+        (_PROGRAM, SubmissionType.FILES),
+        (N_("On paper"), SubmissionType.PAPER),
+        (N_("Nothing (reading or an activity in class)"), SubmissionType.NONE),
     )
-    """The `SubmissionType` that is stored for each choice of the drop-down, in order."""
+    """The choices of the drop-down, each with the `SubmissionType` that is stored for it."""
 
     type_changed = Signal()
     type_chosen = Signal()
@@ -214,15 +214,11 @@ class SubmissionForm(QWidget):
         self.setObjectName("coursework.settings")
         old = work.content
         self._type = DropDown("coursework.submission_type", _("Students submit"))
-        self._type.addItems(
-            [
-                _("Files"),
-                _("A typed answer"),
-                _("A Python program"),
-                _("On paper"),
-                _("Nothing (reading or an activity in class)"),
-            ]
-        )
+        offered = [(text, stored) for text, stored in self._CHOICES if context.session.supports(stored)]
+        self._types = [stored for _text, stored in offered]
+        self._type.addItems([_(text) for text, _stored in offered])
+        self._program_index = self._type.findText(_(self._PROGRAM))
+        self._is_default = work.is_new
         self._files = FileRequirementFields(context, host.tasks, work.course, old)
         self._paper_note = label(
             _(
@@ -243,19 +239,20 @@ class SubmissionForm(QWidget):
         self._type.currentIndexChanged.connect(self._on_type_changed)
         self._type.activated.connect(self._suggest_files)
         self._type.activated.connect(self.type_chosen)
+        self._files.files.textChanged.connect(self._follow_required_files)
         is_code = old.submission_type is SubmissionType.FILES and (
             has_tests or requires_code(old.required_files)
         )
-        self._type.setCurrentIndex(self.PROGRAM if is_code else self._TYPES.index(old.submission_type))
+        self._type.setCurrentIndex(self._program_index if is_code else self._types.index(old.submission_type))
         self._show_examples()
 
     @property
     def asks_for_program(self) -> bool:
-        return self._type.currentIndex() == self.PROGRAM
+        return self._type.currentIndex() == self._program_index
 
     @property
     def submission_type(self) -> SubmissionType:
-        return self._TYPES[self._type.currentIndex()]
+        return self._types[self._type.currentIndex()]
 
     def _on_type_changed(self) -> None:
         self._files.setVisible(self.submission_type.kind.takes_files)
@@ -269,8 +266,14 @@ class SubmissionForm(QWidget):
             _("Optional, e.g. main.py") if self.asks_for_program else _("Optional, e.g. PDF or report.docx")
         )
 
+    def _follow_required_files(self, required: str) -> None:
+        """Ask for files alone once a new assignment requires some, unless the user has chosen a type."""
+        if required.strip() and self._is_default and self.submission_type.kind.takes_text_and_files:
+            self._type.setCurrentIndex(self._types.index(SubmissionType.FILES))
+
     def _suggest_files(self) -> None:
         """Require "*.py" while the assignment asks for a program, unless the user typed a requirement."""
+        self._is_default = False
         field = self._files.files
         suggestion = format_requirements([RequiredFile(("*.py",))])
         if field.text().strip() in ("", suggestion):
@@ -278,15 +281,13 @@ class SubmissionForm(QWidget):
 
     def apply(self, content: Assignment) -> Assignment:
         """Return `content` with this tab's fields. Raises `InvalidInputError`."""
-        kind = self.submission_type
+        chosen = self.submission_type
         files, only, max_bytes = (
-            self._files.value()
-            if kind is SubmissionType.FILES
-            else ((), False, limits.DEFAULT_SUBMISSION_BYTES)
+            self._files.value() if chosen.kind.takes_files else ((), False, limits.DEFAULT_SUBMISSION_BYTES)
         )
         return replace(
             content,
-            submission_type=kind,
+            submission_type=chosen,
             required_files=files,
             required_files_only=only,
             max_bytes=max_bytes,

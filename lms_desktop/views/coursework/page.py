@@ -167,9 +167,8 @@ class CourseworkPage(Page):
         if self.work is not None and (self.work.draft or self.work.quiz_draft):
             return None
         if is_new:
-            return Coursework.new(
-                course, item, self.context.zone, ItemKind[route.name.removeprefix("new_").upper()]
-            )
+            kind = ItemKind[route.name.removeprefix("new_").upper()]
+            return Coursework.new(self.session, course, item, self.context.zone, kind)
         raise InvalidInputError(
             _("This item is not available."), hint=_("It was deleted, or is still syncing.")
         )

@@ -1,5 +1,6 @@
 """The editor in which a student types an answer."""
 
+import asyncio
 from collections.abc import Callable
 
 from PySide6.QtCore import Qt
@@ -8,6 +9,7 @@ from PySide6.QtWidgets import QLabel, QPlainTextEdit, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.submissions.answer_autosaves import DIVIDER
+from lms_desktop.client.submissions.form_labels import ANSWER_LABEL, answer_status, answer_warnings
 from lms_desktop.client.submissions.typed_answers import load_typed_answer
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.submissions.submissions import SubmissionRow
@@ -51,6 +53,11 @@ class AnswerSync(QWidget):
         self._submitted, self.autosave.on_change = submitted, self._update
         self._update()
 
+    def start_from(self, text: str) -> None:
+        """Make `text` the answer. The field would change its no-break spaces and line ends."""
+        self.autosave.edit(text, self._submitted)
+        self._update()
+
     def _review_quarantined(self, context: PageContext) -> None:
         preview = DIVIDER.join(answer.text for _received, answer in self.autosave.quarantined)
         QuarantineDialog(self, context, preview, self.autosave.resolve_quarantined).open()
@@ -73,19 +80,10 @@ class AnswerSync(QWidget):
             self._field.moveCursor(QTextCursor.MoveOperation.End)
             self._is_updating = False
         self._review.setVisible(bool(autosave.quarantined))
-        warnings = [autosave.warning, autosave.error]
-        if DIVIDER in text:
-            warnings.append(
-                _("Your answer has several versions, one below the other. Delete what you do not need.")
-            )
+        warnings = [*answer_warnings(autosave), autosave.error]
         if (message := "\n".join(filter(None, warnings))) != self.banner.text():
             self.banner.set_message(message, "warning")
-        if autosave.is_synced:
-            status = _("Saved. You can continue on any computer.") if text else ""
-        else:
-            status = _("Not synced yet. Keep this computer on.") if autosave.is_delayed else _("Saving ...")
-        notice = _("Course staff can read and collect your work before you submit it.")
-        self._status.setText(f"{notice} {status}")
+        self._status.setText(answer_status(autosave, if_delayed=_("Not synced yet. Keep this computer on.")))
         if self._reported != (state := (bool(text), autosave.answer.submitted, autosave.is_delayed)):
             self._reported = state
             self._refresh_status()
@@ -104,7 +102,9 @@ class TypedAnswerEditor(QWidget):
     def __init__(self, context: PageContext, assignment: int, on_submit: Callable[[], object]) -> None:
         super().__init__()
         self._context = context
-        self.text = named(PlainTextEdit(), "submission.answer", _("Your answer"))
+        self._loading: asyncio.Task[None] | None = None
+        self._max_height = MAX_EDITOR_HEIGHT
+        self.text = named(PlainTextEdit(), "submission.answer", _(ANSWER_LABEL))
         self.text.setPlaceholderText(_("Type your answer here"))
         self._sync = AnswerSync(self.text, context, assignment)
         self._words = label("", "muted")
@@ -114,7 +114,7 @@ class TypedAnswerEditor(QWidget):
             _("&Submit"), "submission.submit_answer", kind="primary", icon_name="send", on_click=on_submit
         )
         # Tab indents. If it moved to the button, the next space would submit an unfinished answer.
-        shortcut(self.text, "Esc", self.submit_button.setFocus, inside=True)
+        shortcut(self.text, "Esc", self._leave_box, inside=True)
         self._submitter = submitter_label(context)
         footer = hbox(
             vbox(self._words, label(_("Esc leaves the box."), "small"), gap=0),
@@ -130,12 +130,18 @@ class TypedAnswerEditor(QWidget):
         """Take as much height as leaves the Submit button in view."""
         super().showEvent(event)
         available = self.window().height() - SURROUNDING_HEIGHT
-        self.setFixedHeight(max(MIN_EDITOR_HEIGHT, min(available, MAX_EDITOR_HEIGHT)))
+        self.setFixedHeight(max(MIN_EDITOR_HEIGHT, min(available, self._max_height)))
 
     def open(self, latest: SubmissionRow | None) -> None:
         """Show the autosave, or start from the `latest` submission if there is none."""
         self._sync.attach(latest.number if latest else 0)
-        self._context.run_in_background(self._load(latest))
+        self._loading = self._context.run_in_background(self._load(latest))
+
+    async def loaded_text(self) -> str:
+        """Return the answer, once what was saved or submitted earlier is in the box."""
+        if self._loading is not None:
+            await asyncio.wait([self._loading])
+        return self._sync.autosave.answer.text
 
     def refresh(self, latest: SubmissionRow | None) -> None:
         """Update the editor after a reload, as staff may have collected the answer or restored access."""
@@ -143,11 +149,23 @@ class TypedAnswerEditor(QWidget):
         if self._sync.autosave.warning:
             self._context.run_in_background(self._sync.autosave.load())
 
-    def set_closed(self, is_closed: bool) -> None:
-        """While the assignment accepts nothing, the answer can be read and copied, but not changed."""
+    def set_mode(self, *, is_closed: bool, has_files: bool) -> None:
+        """Adapt the editor to its assignment.
+
+        Args:
+            is_closed: It accepts nothing, so the answer can be read and copied, but not changed.
+            has_files: Attached files follow the editor, and the owner has the Submit button for both.
+        """
         self.text.setReadOnly(is_closed)
-        self.submit_button.setVisible(not is_closed)
-        self._submitter.setVisible(not is_closed)
+        self.submit_button.setVisible(not (is_closed or has_files))
+        self._submitter.setVisible(not (is_closed or has_files))
+        self._max_height = MIN_EDITOR_HEIGHT if has_files else MAX_EDITOR_HEIGHT
+
+    def _leave_box(self) -> None:
+        if self.submit_button.isVisible():
+            self.submit_button.setFocus()
+        else:
+            self.focusNextChild()
 
     async def _load(self, latest: SubmissionRow | None) -> None:
         autosave = self._sync.autosave
@@ -155,7 +173,7 @@ class TypedAnswerEditor(QWidget):
         if latest and not (autosave.answer.text or autosave.warning):
             previous = await load_typed_answer(self._context.session, latest)
             if isValid(self) and not autosave.answer.text:
-                self.text.setPlainText(previous)
+                self._sync.start_from(previous)
 
     def _count_words(self) -> None:
         count = count_words(self.text.toPlainText())

@@ -43,8 +43,6 @@ class FilePicker(QWidget):
             "submission.drop", _("Drop files here"), name_filter=N_("All files (*)"), multiple=True
         )
         self.drop_zone.dropped.connect(lambda path: on_chosen((path,)))
-        restyle(self.drop_zone.choose, kind="primary")
-        self.drop_zone.choose.setIcon(icon("file", "on_accent"))
         self.drop_zone.dropped_many.connect(on_chosen)
         self._text_button = button(_("&Type or paste text"), "submission.text", kind="link", on_click=on_type)
         self._required_label = label("", "strong", wrap=True)
@@ -88,6 +86,9 @@ class FilePicker(QWidget):
         self._required_label.setVisible(bool(content.required_files))
         self._hint_label.setText(format_hints(content.required_files) if content.required_files else "")
         self._hint_label.setVisible(bool(self._hint_label.text()))
-        self._previous.setVisible(bool(details.versions))
+        is_attachment = content.kind.takes_text_and_files
+        restyle(self.drop_zone.choose, kind="" if is_attachment else "primary")
+        self.drop_zone.choose.setIcon(icon("file") if is_attachment else icon("file", "on_accent"))
+        self._previous.setVisible(bool(details.versions) and not is_attachment)
         relabel(self._text_button, _("Open your &typed answer") if has_text else _("&Type or paste text"))
-        self._text_button.setVisible(has_text or accepts_typed_answer(content))
+        self._text_button.setVisible(not is_attachment and (has_text or accepts_typed_answer(content)))

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from PySide6.QtCore import Signal
-from PySide6.QtWidgets import QMenu, QWidget
+from PySide6.QtWidgets import QMenu, QPlainTextEdit, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileError
@@ -22,7 +22,11 @@ from lms_desktop.client.submissions import submit as api
 from lms_desktop.client.submissions import temp_files, unsubmitted, working_copies
 from lms_desktop.client.submissions.answer_autosaves import TypedAnswer
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
-from lms_desktop.client.submissions.typed_answers import check_answer, prepare_typed_answer
+from lms_desktop.client.submissions.typed_answers import (
+    check_answer,
+    prepare_answer_with_files,
+    prepare_typed_answer,
+)
 from lms_desktop.i18n import _
 from lms_desktop.system import filesystem
 from lms_desktop.text.prose import ANSWER_FILE_NAME
@@ -132,6 +136,9 @@ class FileSelection(QWidget):
 
     def show_selection(self, prepared: api.PreparedSubmission, *, restored: bool = False) -> None:
         """Show the files, and save the selection unless it was `restored`."""
+        if prepared.is_attachment and not (prepared.files or prepared.rejected or prepared.excluded):
+            self.start_over()
+            return
         if not restored:
             self.context.run_in_background(self._save_selection(prepared))
         self._set_prepared(prepared)
@@ -180,6 +187,36 @@ class FileSelection(QWidget):
             prepared = await self._with_previous(prepared)
             self._end_check()
         return prepared
+
+    async def prepare_with_answer(self, text: str) -> api.PreparedSubmission:
+        """Return a submission of a typed answer and the selected files. The selection stays as it is."""
+        self._typed_digest = self._answer.digest
+        folder = await temp_files.create_temp_folder(self.session, temp_files.GENERATED_PREFIX)
+        self._temp_folders.append(folder)
+        self._typed_file = folder / ANSWER_FILE_NAME
+        attached = self.prepared or await api.new_selection(self.session, assignment=self._assignment)
+        return await prepare_answer_with_files(self.session, text=text, attached=attached, folder=folder)
+
+    def start_from_previous(self) -> None:
+        """Select the files of the last version, unless the student has chosen some."""
+
+        async def start() -> None:
+            await self.tasks.wait_for("restore", "check")
+            if self.prepared is None and not self.is_locked:
+                self._start_check(self._attach_previous())
+
+        self.tasks.start(start(), key="previous")
+
+    async def _attach_previous(self) -> None:
+        previous = await api.new_selection(self.session, assignment=self._assignment)
+        try:
+            previous = await self._with_previous(previous)
+        except ClientError as error:
+            self._end_check(_("Your previous files could not be kept: {problem}").format(problem=error))
+            return
+        self._end_check()
+        if previous.files:
+            self.show_selection(previous)
 
     async def add_text_as_pdf(self, text: str) -> None:
         """Convert a typed answer to a PDF, and start to add that to the selection."""
@@ -269,7 +306,8 @@ class FileSelection(QWidget):
     def _start_check(self, coroutine: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         self.error_banner.set_message(_("Checking files ..."), "accent")
         self._cancel.show()
-        self.setFocus()  # Disabling the focused widget would move focus to the sidebar.
+        if not isinstance(self.window().focusWidget(), QPlainTextEdit):  # The student may be typing.
+            self.setFocus()  # Disabling the focused widget would move focus to the sidebar.
         for widget in (self.picker, self.review, self._edited):
             widget.setEnabled(False)
         self.checking_changed.emit()
@@ -410,7 +448,7 @@ class FileSelection(QWidget):
         """Show an error in the banner. Return False if it also has technical details to report."""
         message = describe_error(error)
         self._end_check(f"{message.text} {message.hint}".strip())
-        if self.picker.isVisible():
+        if self.picker.isVisible() and not isinstance(self.window().focusWidget(), QPlainTextEdit):
             self.picker.drop_zone.choose.setFocus()
         return not message.details
 

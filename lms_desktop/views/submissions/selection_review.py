@@ -88,7 +88,8 @@ class SelectionReview(QWidget):
         self.excluded_button.setVisible(bool(prepared.excluded))
         self._remove_previous_button.setVisible(any(entry.is_carried_over for entry in prepared.files))
         self.files.setVisible(several or has_thumbnail(prepared.files[0]))
-        self._remove_button.setVisible(several)
+        self._remove_button.setVisible(several or prepared.is_attachment)
+        self.start_over_button.setVisible(not prepared.is_attachment)
         can_combine = 0 < len(prepared.files) <= pdf_conversion.MAX_PARTS and (
             several or not prepared.files[0].pages
         )
@@ -131,5 +132,5 @@ class SelectionReview(QWidget):
         prepared = self._prepared
         all_unmodified = len(prepared.unmodified_starter_files) == len(prepared.files)
         if prepared.rejected or all_unmodified or any(entry.warning for entry in prepared.files):
-            return self.start_over_button
+            return self.add_button if prepared.is_attachment else self.start_over_button
         return self.add_button if prepared.missing else None

@@ -9,6 +9,7 @@ from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions import submit as api
 from lms_desktop.client.submissions.answer_autosaves import DIVIDER, load_local_answers
+from lms_desktop.client.submissions.form_labels import COMMENT_LABEL, form_heading, unsubmitted_reminder
 from lms_desktop.client.submissions.status_labels import work_badge
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, unsubmit
 from lms_desktop.client.submissions.typed_answers import needs_pdf
@@ -46,6 +47,8 @@ LEAVING_TIMEOUT_S = 5.0  # how long a student who is signing out waits for the c
 
 class SubmitPanel(Card):
     """Offers one way to submit at a time: a typed answer, the workspace or uploaded files.
+
+    An assignment that takes a typed answer with files shows both above one Submit button.
 
     The owning page must add the `receipt` widget to its layout, and put `submit_bar` outside its scroll area.
     """
@@ -101,13 +104,13 @@ class SubmitPanel(Card):
         )
         self._pending_box = wrap_layout(hbox(cancel, None))
         self.receipt = ReceiptBox(self.context, self.tasks)
-        self._title = label(_("Your submission"), "section", wrap=True)
+        self._title = label(form_heading(is_resubmission=False), "section", wrap=True)
         self._closed_banner = Banner()
         self.notices = (self.error_banner, self._closed_banner, self._editor.banner, *self.workspace.notices)
         """The panel's error and warning banners, which the owning page adds to its layout."""
         self._sections = (
-            self.selection,
             self._editor,
+            self.selection,
             self._file_links,
             self._comment,
             self.progress,
@@ -134,8 +137,8 @@ class SubmitPanel(Card):
         return wrap_layout(FlowLayout(attach, upload, align_left=True))
 
     def _build_comment(self) -> QWidget:
-        self.note = named(PlainTextEdit(), "submission.note", _("Comment for your instructor (optional)"))
-        self.note.setPlaceholderText(_("Comment for your instructor (optional)"))
+        self.note = named(PlainTextEdit(), "submission.note", _(COMMENT_LABEL))
+        self.note.setPlaceholderText(_(COMMENT_LABEL))
         self.note.setTabChangesFocus(True)
         self.note.setMaximumHeight(3 * self.note.fontMetrics().lineSpacing() + 18)
         self._note_autosave = TextAutosave(self.note, self.context)
@@ -159,6 +162,10 @@ class SubmitPanel(Card):
         self.selection.is_locked = self.progress in widgets
         self.workspace.set_leading(self._actions in widgets)
         self.input_changed.emit()
+
+    @property
+    def _is_combined(self) -> bool:
+        return self._details is not None and self._details.row.content.kind.takes_text_and_files
 
     @property
     def is_typing(self) -> bool:
@@ -189,13 +196,24 @@ class SubmitPanel(Card):
         ):
             self.error_banner.set_message("")  # An extension or reopening ends the refusal.
         is_student = self.session.person.role is Role.STUDENT
-        if self._details is None and is_student and details.row.content.kind.takes_files:
+        kind = details.row.content.kind
+        was_combined = self._is_combined
+        if self._details is None and is_student and kind.takes_files and not kind.takes_text:
             self.tasks.start(self._resume_typing(details), key="resume")
         self._details = details
         self.selection.show_assignment(details)
+        if was_combined != self._is_combined and (self.is_typing or self.selection.isVisibleTo(self)):
+            self._change_kind(details)
         if details.pending and self._pending_item is None:
             self._track_submission(details.pending[0])
         self._show_status()
+
+    def _change_kind(self, details: AssignmentDetails) -> None:
+        """Keep the student's input in view after staff have changed what the assignment takes."""
+        self._prefers_typing = self.is_typing and bool(self._editor.text.toPlainText())
+        self._show_input(details)
+        if self.selection.prepared is not None and details.row.content.kind.takes_files:
+            self.selection.add_files(())  # checks them for the new kind
 
     async def _resume_typing(self, details: AssignmentDetails) -> None:
         """Show an answer that the student began to type earlier, unless they have chosen files."""
@@ -218,7 +236,9 @@ class SubmitPanel(Card):
             return
         self.receipt.show_version(details.current_version)
         is_open = details.deadline.accepts_submissions
-        if not self._editor.isHidden():
+        has_input = self._has_chosen_upload or bool(self._editor.text.toPlainText())
+        yields_to_workspace = self._is_combined and self.workspace.is_preferred and not has_input
+        if self.is_typing and (self.selection.prepared is not None or not yields_to_workspace):
             self._refresh_editor(details)
         elif self.selection.prepared is None and not (self._has_chosen_upload and is_open):
             self._show_idle(details)
@@ -226,8 +246,10 @@ class SubmitPanel(Card):
     def _refresh_editor(self, details: AssignmentDetails) -> None:
         is_closed = not details.deadline.accepts_submissions
         self._editor.refresh(next(iter(details.versions), None))
-        self._editor.set_closed(is_closed)
-        self._file_links.setVisible(details.row.content.kind.takes_files and not is_closed)
+        kind = details.row.content.kind
+        self._editor.set_mode(is_closed=is_closed, has_files=self._is_combined)
+        self._file_links.setVisible(kind.takes_files and not (kind.takes_text or is_closed))
+        self._update_submit_button()
         would_become_late = details.deadline.is_overdue and details.current_version is not None
         warning = details.deadline.late_policy_text() if is_closed or would_become_late else ""
         self._closed_banner.set_message(warning, "warning")
@@ -240,7 +262,8 @@ class SubmitPanel(Card):
         self._header.removeWidget(self._actions)
         (self.body if in_workspace else self._header).addWidget(self._actions)
         self._title.setText(_idle_title(details))
-        relabel(self.resubmit_button, _("Upload files instead") if in_workspace else _("&Resubmit"))
+        instead = _("Type an answer or upload files") if self._is_combined else _("Upload files instead")
+        relabel(self.resubmit_button, instead if in_workspace else _("&Resubmit"))
         restyle(self.resubmit_button, kind="link" if in_workspace else "")
         self.resubmit_button.setVisible(deadline.accepts_submissions)
         self.unsubmit_button.setVisible(current is not None and deadline.can_unsubmit)
@@ -253,7 +276,12 @@ class SubmitPanel(Card):
             self._show_only(self._status_label)
 
     def _show_input(self, details: AssignmentDetails) -> QWidget:
-        """Show the file picker or the answer editor, and return the widget to start in."""
+        """Show the file picker, the answer editor or both, and return the widget to start in."""
+        if self._is_combined:
+            self._show_combined(details)
+            if details.versions:
+                self.selection.start_from_previous()
+            return self._editor.text
         if details.row.content.kind.takes_files and not self._prefers_typing:
             self._show_only(self.selection)
             return self.selection.picker.drop_zone.choose
@@ -261,6 +289,15 @@ class SubmitPanel(Card):
         self._editor.open(next(iter(details.versions), None))
         self._refresh_editor(details)
         return self._editor.text
+
+    def _show_combined(self, details: AssignmentDetails) -> None:
+        self._show_replaced_version()
+        self._reminder.set_message(unsubmitted_reminder(takes_text=True), "accent")
+        if not self.is_typing:
+            self._editor.open(next(iter(details.versions), None))
+        self._editor.set_mode(is_closed=False, has_files=True)  # Its height is decided when it is shown.
+        self._show_only(self._editor, self.selection, self._comment, self.submit_bar)
+        self._refresh_editor(details)
 
     def _choose_input(self, *, is_typing: bool) -> None:
         assert self._details is not None
@@ -281,8 +318,12 @@ class SubmitPanel(Card):
     async def _submit_answer(self, *, needs_review: bool) -> None:
         assert self._details is not None
         content = self._details.row.content
-        text = self._editor.text.toPlainText()
-        if not content.kind.takes_files:
+        text = await self._editor.loaded_text()
+        if self._is_combined:
+            await self.tasks.wait_for("previous")
+            await self.tasks.wait_for("check")
+            self._start_sending(await self.selection.prepare_with_answer(text))
+        elif not content.kind.takes_files:
             prepared = await self.selection.prepare_text(text)
             self.selection.show_selection(prepared, restored=True)  # visible only if saving fails
             self._submit()
@@ -307,6 +348,8 @@ class SubmitPanel(Card):
         needs_review = _is_risky_replacement(self._details) or self.selection.has_outdated_text
         if prepared is None:
             await self._submit_autosaved_answer(needs_review=needs_review)
+        elif self._is_combined:
+            await self._submit_autosaved_answer(needs_review=needs_review or _needs_attention(prepared))
         elif self.selection.can_submit and not (needs_review or _needs_attention(prepared)):
             self._submit()
         task = self._send_task
@@ -328,9 +371,17 @@ class SubmitPanel(Card):
     def _start_resubmission(self) -> None:
         assert self._details is not None
         if self._details.current_version:
-            self._title.setText(_("Resubmit assignment"))
+            self._title.setText(form_heading(is_resubmission=True))
         self._has_chosen_upload = True
         self._show_input(self._details).setFocus()
+
+    def _show_replaced_version(self) -> None:
+        details = self._details
+        current = details.current_version if details else None
+        self._title.setText(form_heading(is_resubmission=current is not None))
+        notice = details.deadline.resubmit_text(current.number) if details and current else ""
+        self._resubmit_label.setText(notice)
+        self._resubmit_label.setVisible(bool(notice))
 
     def _show_review(self) -> None:
         details = self._details
@@ -338,10 +389,10 @@ class SubmitPanel(Card):
         current = details.current_version if details else None
         self._has_chosen_upload = False
         self._prefers_typing = False
-        self._title.setText(_("Resubmit assignment") if current else _("Your submission"))
-        notice = details.deadline.resubmit_text(current.number) if details and current else ""
-        self._resubmit_label.setText(notice)
-        self._resubmit_label.setVisible(bool(notice))
+        if details is not None and self._is_combined:
+            self._show_combined(details)
+            return
+        self._show_replaced_version()
         if self.selection.has_outdated_text:
             text = _(
                 "These files may lack the latest version of your typed answer. Choose Start over to open it."
@@ -353,15 +404,17 @@ class SubmitPanel(Card):
             text = _("Your changes are not submitted. Press Submit to replace version {number}.")
             self._reminder.set_message(text.format(number=current.number), "warning")
         else:
-            self._reminder.set_message(
-                _("Not submitted yet. Press Submit when your files are ready."), "warning"
-            )
+            self._reminder.set_message(unsubmitted_reminder(takes_text=False), "warning")
         self._update_submit_button()
         self._show_only(self.selection, self._comment, self.submit_bar)
         (self.selection.review.remedy() or self.submit_button).setFocus()
 
     def _update_submit_button(self) -> None:
-        self.submit_button.setEnabled(self.selection.can_submit)
+        if self._details is not None and self._is_combined:
+            is_checking = not self.selection.review.isEnabled()
+            self.submit_button.setEnabled(self._details.deadline.accepts_submissions and not is_checking)
+        else:
+            self.submit_button.setEnabled(self.selection.can_submit)
 
     def _on_cleared(self) -> None:
         if self._failed:
@@ -385,10 +438,16 @@ class SubmitPanel(Card):
             self.submit_button.click()
 
     def _submit(self) -> None:
-        if self.selection.prepared is None or self._saving:
+        if self._is_combined:
+            self._on_submit_answer()
+        elif self.selection.prepared is not None:
+            self._start_sending(self.selection.prepared)
+
+    def _start_sending(self, prepared: api.PreparedSubmission) -> None:
+        if self._saving:
             return
-        prepared = self.selection.prepared
         note = self.note.toPlainText().strip()
+        self._has_chosen_upload = False
         self._saving = True
         self._failed = False
         self._status_refreshed = False
@@ -419,8 +478,8 @@ class SubmitPanel(Card):
             if self._closed or not self.selection.show_error(error):
                 raise
             self._show_review()
-            if isinstance(error, InvalidFileError):
-                await self.selection.recheck_files(prepared, error)
+            if isinstance(error, InvalidFileError) and self.selection.prepared is not None:
+                await self.selection.recheck_files(self.selection.prepared, error)
             return False
         try:
             typed_digest = await self.selection.mark_submitted(prepared)
@@ -573,5 +632,5 @@ def _pending_status_text(progress: api.SubmissionProgress) -> str:
 def _idle_title(details: AssignmentDetails) -> str:
     deadline = details.deadline
     if details.current_version or deadline.status.exempt or deadline.work.is_outstanding:
-        return _("Your submission")
+        return form_heading(is_resubmission=False)
     return work_badge(deadline.status, deadline.now)[0]

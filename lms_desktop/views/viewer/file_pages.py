@@ -19,6 +19,7 @@ from lms_desktop.client.formatting import format_size
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.courses.assignments import RequiredFile
+from lms_desktop.text.prose import ANSWER_FILE_NAME
 from lms_desktop.text.subtitles import is_subtitle
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions, show_folder
@@ -254,6 +255,7 @@ def default_file(files: Sequence[FileEntry], required: Sequence[RequiredFile] = 
             file.name in generated,
             not matches_requirements(required, file.name),
             is_subtitle(file.name),
+            file.name == ANSWER_FILE_NAME,  # It is shown above the other files.
             display_order_key(file.name),
         ),
     )

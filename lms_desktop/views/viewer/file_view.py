@@ -35,6 +35,7 @@ from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.school import limits
 from lms_desktop.system.limited_process import ResourceLimitError
 from lms_desktop.text.words import count_words
+from lms_desktop.views.viewer.answer_strip import AnswerStrip, read_answer_beside
 from lms_desktop.views.viewer.archive_view import ArchiveView
 from lms_desktop.views.viewer.csv_view import CsvView
 from lms_desktop.views.viewer.file_actions import Siblings
@@ -73,6 +74,7 @@ class _OpenFile:
     data: bytes
     container: StoredFiles | ArchiveListing | None = None
     preview: bytes | None = None
+    answer: str = ""  # the typed answer to which it is attached
 
 
 class FileView(QWidget):
@@ -137,7 +139,8 @@ class FileView(QWidget):
         shortcut(self, "Alt+Up", self.go_up)
         self._stack = QStackedWidget()
         self._stack.addWidget(self.reader)
-        self.setLayout(vbox(hbox(self._back_button, None), self._stack, gap=4, stretch=1))
+        self._answer = AnswerStrip(area)
+        self.setLayout(vbox(self._answer, hbox(self._back_button, None), self._stack, gap=4, stretch=2))
 
     @property
     def export_name(self) -> str | FileEntry:
@@ -169,6 +172,7 @@ class FileView(QWidget):
     def _set_open_files(self, files: list[_OpenFile]) -> None:
         self.photos.clear()
         self._open_files = files
+        self._answer.set_text(files[0].answer if files else "")
 
     def add_tool(self, tool: QWidget) -> None:
         """Append a widget to the toolbar for every file type."""
@@ -220,7 +224,8 @@ class FileView(QWidget):
             container: The set of files that it belongs to, for `siblings`.
             preview: A stored PDF to display instead of converting the file.
         """
-        await self._show([_OpenFile(name, export_name or name, data, container, preview)])
+        answer = await read_answer_beside(container, name)
+        await self._show([_OpenFile(name, export_name or name, data, container, preview, answer)])
 
     async def show_stored(self, stored: StoredFiles, file: FileEntry) -> None:
         """Read and display one file of a set, or scroll to it if it is among the displayed photos."""

@@ -17,12 +17,12 @@ from lms_desktop.client.session import Session, rejection_error
 from lms_desktop.client.submissions import labels, partners
 from lms_desktop.client.submissions import student_assignment as api
 from lms_desktop.client.submissions.decryption import decrypt_own_details
+from lms_desktop.client.submissions.form_labels import form_heading
 from lms_desktop.client.submissions.receipts import describe_collection, load_arrival_receipt, load_receipt
 from lms_desktop.client.submissions.submit import list_rejected_submissions
 from lms_desktop.client.submissions.unread_assignments import mark_assignment_seen
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
-from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.school.years import CourseScope
 from lms_desktop.trust.receipts import ArrivalReceipt
@@ -55,13 +55,14 @@ from lms_desktop.web.elements import (
 )
 from lms_desktop.web.rich_text import render_content
 from lms_desktop.web.screen_cache import storable_badges
-from lms_desktop.web.screens import offline
+from lms_desktop.web.screens import answer, offline
 from lms_desktop.web.screens.due import format_notice_count
 from lms_desktop.web.screens.files import FilesAddress, Origin, list_files, list_or_preview
 from lms_desktop.web.screens.grades import grade_card, rubric_card
 from lms_desktop.web.screens.regrades import requests_part
 from lms_desktop.web.screens.scripts import summary_part
 from lms_desktop.web.screens.selection import required_pdf_name
+from lms_desktop.web.screens.submission import FormInputs
 from lms_desktop.wire import encode
 
 
@@ -337,14 +338,19 @@ def _form(details: api.AssignmentDetails, sent: Element | None = None) -> Elemen
             _("Submit these files: {files}.").format(files=format_requirements(required)),
             format_hints(required),
         ]
-    can_reuse = bool(details.versions) and not details.pending
-    arguments = {"assignment": assignment, "title": content.title, "can_reuse": can_reuse}
-    if content.submission_type is SubmissionType.TEXT:
-        form = part("submission.answer_form", "uploads", **arguments)
-    else:
-        form = part("submission.file_form", "uploads", pdf_name=required_pdf_name(required), **arguments)
-    heading = _("Resubmit assignment") if current or details.pending else _("Your submission")
-    return card(heading, sent, bool(hints) and h("p.muted", " ".join(hints)), form, id="form")
+    form = part(
+        "submission.form",
+        "uploads",
+        assignment=assignment,
+        title=content.title,
+        pdf_name=required_pdf_name(required),
+        inputs=FormInputs.of(content).value,
+        submitted=details.versions[0].number if details.versions else 0,
+        can_reuse=bool(details.versions) and not details.pending,
+    )
+    heading = form_heading(is_resubmission=bool(current or details.pending))
+    notes = bool(hints) and h("p.muted", " ".join(hints))
+    return card(heading, answer.loader(str(assignment)), sent, notes, form, id="form")
 
 
 def _version_row(version: SubmissionRow, zone: str) -> Element:

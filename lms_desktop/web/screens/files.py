@@ -35,7 +35,7 @@ from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.i18n import _
 from lms_desktop.text.encoding import decode_file
 from lms_desktop.text.markdown import IMAGE_URL
-from lms_desktop.text.prose import as_prose
+from lms_desktop.text.prose import ANSWER_FILE_NAME, as_prose
 from lms_desktop.text.subtitles import parse_cues
 from lms_desktop.web import rich_text
 from lms_desktop.web.app import App
@@ -235,7 +235,7 @@ def list_or_preview(files: FilesAddress, entries: Sequence[FileEntry], marks: Ma
     """Preview the only file, or the annotated ones, if they are small. Several files are also listed."""
     listed = [file for file in entries if recording_of(entries, file.name) is None]
     annotated = {mark.path[0] for _number, mark in marks}
-    shown = [file for file in listed if len(listed) == 1 or file.name in annotated]
+    shown = [file for file in listed if len(listed) == 1 or file.name in (ANSWER_FILE_NAME, *annotated)]
     if sum(file.size for file in shown) > MAX_AUTOMATIC_BYTES:
         shown = []
     previews = [(h("h2", file.name), _viewer(files, entries.index(file), file, marks)) for file in shown]

@@ -8,9 +8,9 @@ from typing import Final
 from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
 from lms_desktop.client.formatting import format_size
 from lms_desktop.client.submissions.receipts import load_arrival_receipt
-from lms_desktop.client.submissions.selection_messages import validation_messages
+from lms_desktop.client.submissions.selection_messages import removal_messages, validation_messages
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from lms_desktop.client.submissions.submit import PreparedSubmission, compare_with_assignment
+from lms_desktop.client.submissions.submit import PreparedSubmission, compare_with_assignment, new_selection
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.courses.assignments import RequiredFile
@@ -102,9 +102,11 @@ async def _image_row(app: App, selection: StoredSelection, position: int, sent_a
 
 
 def _file_row(selection: StoredSelection, file: SelectedFile) -> Element:
-    note = file_type(file.name) is FileType.IMAGE and _(
-        "This browser cannot open this image. It is sent as it is, in a file of its own."
-    )
+    note = ""
+    if file is selection.extended_pdf:
+        note = _("The images are added after its last page.")
+    elif file_type(file.name) is FileType.IMAGE:
+        note = _("This browser cannot open this image. It is sent as it is, in a file of its own.")
     return h(
         "li.row",
         h("span.avatar", icon(file_icon(file.name))),
@@ -165,13 +167,14 @@ async def set_format(app: App, *, assignment: str, name: str) -> Effect:
     return Effect()
 
 
-async def warnings(app: App, *, assignment: str) -> Element | None:
+async def warnings(app: App, *, assignment: str, has_box: bool = False) -> Element | None:
     """Run the app's checks on the chosen files. Without a connection, they run when the work is sent."""
     selection = (await app.selections.load_all()).get(int(assignment))
-    if selection is None:
-        return None
     try:
-        messages = validation_messages(await _compare(app, selection))
+        prepared = await _compare(app, int(assignment), selection)
+        if has_box:
+            prepared = replace(prepared, is_attachment=True).with_previous_files(prepared.previous_files)
+        messages = validation_messages(prepared) if selection else removal_messages(prepared)
     except (InvalidFileError, InvalidInputError) as error:
         messages = iter([("", "danger", str(error))])
     except ClientError:
@@ -180,7 +183,7 @@ async def warnings(app: App, *, assignment: str) -> Element | None:
     return h("div.group", lines, data_announce=True)
 
 
-async def _compare(app: App, selection: StoredSelection) -> PreparedSubmission:
+async def _compare(app: App, assignment: int, selection: StoredSelection | None) -> PreparedSubmission:
     """Compare the chosen files with the assignment's requirements and the student's last submission.
 
     That submission may still be waiting at the gateway, as at night. Its arrival receipt then lists its
@@ -191,19 +194,25 @@ async def _compare(app: App, selection: StoredSelection) -> PreparedSubmission:
         InvalidFileError(file.sources[0].problem)
         if file.format is PhotoFormat.ORIGINAL and file.sources[0].problem
         else file.checked
-        for file in selection.outgoing()
+        for file in (selection.outgoing() if selection else ())
     ]
     prepared, details = await asyncio.gather(
-        compare_with_assignment(session, assignment=selection.assignment, results=results),
-        load_assignment_details(session, assignment=selection.assignment),
+        compare_with_assignment(session, assignment=assignment, results=results)
+        if selection
+        else new_selection(session, assignment=assignment),
+        load_assignment_details(session, assignment=assignment),
     )
     if details.pending and (arrival := await load_arrival_receipt(session, item=details.pending[0])):
-        return replace(prepared, previous=None, previous_files=arrival.files)
+        return replace(prepared, previous=None).with_previous_files(arrival.files)
     return prepared
 
 
-def leftover_card(selection: StoredSelection) -> Element:
-    """Build a card to submit, download or delete chosen files whose assignment shows no form for them."""
+def leftover_card(selection: StoredSelection, *, with_text: bool = False) -> Element:
+    """Build a card to submit, download or delete chosen files whose assignment shows no form for them.
+
+    Args:
+        with_text: A typed answer is shown beside the card, and is submitted with the files.
+    """
     assignment = selection.assignment
     downloads = (
         button(
@@ -214,7 +223,7 @@ def leftover_card(selection: StoredSelection) -> Element:
     delete = button(
         _("Delete from this device"), call("selection.discard", assignment=assignment), kind="danger"
     )
-    submit = call("submission.submit_files", assignment=assignment)
+    submit = call("submission.submit_files", assignment=assignment, with_text=with_text)
     return card(
         selection.title,
         h("p", pill(_("Not submitted"), "danger"), " ", _("Your work is saved on this device.")),

@@ -1,17 +1,24 @@
 """The form for submitting text, files and photos. Everything in it is saved at once and works offline."""
 
+import contextlib
 from collections.abc import Sequence
+from enum import Enum
+from typing import NamedTuple, Self
 
+from lms_desktop.client.courses.file_requirements import matches_requirements
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.submissions import form_labels
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.submissions.submit import open_own_submission
-from lms_desktop.client.submissions.typed_answers import check_answer, load_typed_answer
+from lms_desktop.client.submissions.typed_answers import check_answer
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _
+from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.text.prose import ANSWER_FILE_NAME
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (
+    Content,
     Effect,
     Element,
     banner,
@@ -25,9 +32,49 @@ from lms_desktop.web.elements import (
     pill,
     text_field,
 )
+from lms_desktop.web.screens.answer import box_part, parse_version
 from lms_desktop.web.screens.selection import leftover_card, list_selection
-from lms_desktop.web.selections import StoredSelection
+from lms_desktop.web.selections import DEFAULT_PDF_NAME, FileSource, PhotoFormat, StoredSelection
 from lms_desktop.web.uploads import ChosenFile, UploadStatus
+
+
+class FormInputs(Enum):
+    """What an assignment's form asks for."""
+
+    TEXT = "text"
+    TEXT_AND_FILES = "text and files"
+    FILES = "files"
+    """There is also a box if the student has begun to type an answer, as they can in the app."""
+    REQUIRED_FILES = "required files"
+    """A typed answer is not one of the required files."""
+
+    @classmethod
+    def of(cls, content: Assignment) -> "FormInputs":
+        if content.kind.takes_text:
+            return cls.TEXT_AND_FILES if content.kind.takes_files else cls.TEXT
+        accepts_text = matches_requirements(content.required_files, ANSWER_FILE_NAME)
+        return cls.FILES if accepts_text else cls.REQUIRED_FILES
+
+    @property
+    def takes_text(self) -> bool:
+        return self in (FormInputs.TEXT, FormInputs.TEXT_AND_FILES)
+
+
+class _Work(NamedTuple):
+    """A submission's typed answer, its other files and its comment."""
+
+    text: str
+    files: Sequence[ChosenFile]
+    note: str
+
+    @classmethod
+    def split(cls, files: Sequence[ChosenFile], note: str, *, has_box: bool) -> Self:
+        """Separate the typed answer from the files, if the form has a box that can show it unchanged."""
+        for file in files:
+            if has_box and file.name == ANSWER_FILE_NAME:
+                with contextlib.suppress(UnicodeDecodeError):
+                    return cls(file.data.decode(), [other for other in files if other is not file], note)
+        return cls("", files, note)
 
 
 async def _uploads(app: App, assignment: str) -> list[UploadStatus]:
@@ -38,12 +85,68 @@ async def _selection(app: App, assignment: str) -> StoredSelection | None:
     return (await app.selections.load_all()).get(int(assignment))
 
 
-async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool, pdf_name: str) -> Element:
+async def _unsubmitted_text(app: App, assignment: str) -> str:
+    """Return the typed answer, unless it is on its way to school. It is deleted only once it is accepted."""
+    answer = await app.answers.open(int(assignment))
+    text = answer.autosave.answer.text
+    uploads = [upload.id for upload in await _uploads(app, assignment)]
+    if not answer.is_started and (delivered := await app.uploads.last_delivered(int(assignment))):
+        uploads.append(delivered)
+    sent = [await app.uploads.typed_answer(upload) for upload in uploads]
+    return "" if text.encode() in sent else text
+
+
+async def form(
+    app: App, *, assignment: str, title: str, pdf_name: str, inputs: str, submitted: str, can_reuse: bool
+) -> Element:
+    """Build the form, or the status of work that waits to be sent.
+
+    Args:
+        inputs: The value of a `FormInputs`.
+        submitted: The number of the student's latest version, or 0.
+        can_reuse: The school can supply that version.
+    """
+    kind = FormInputs(inputs)
     key = {"assignment": assignment, "title": title, "pdf_name": pdf_name}
     selection = await _selection(app, assignment)
     if sent := await _uploads(app, assignment):
-        return _status(sent[0], call("submission.edit_files", upload=sent[0].id, note=sent[0].note, **key))
+        return _status(sent[0], call("submission.edit", upload=sent[0].id, inputs=inputs, **key))
+    text = await _unsubmitted_text(app, assignment)
+    answer = await app.answers.get(int(assignment))
+    has_draft = bool(text) or answer.is_started
+    can_reuse = can_reuse or bool(await app.uploads.last_delivered(int(assignment)))
+    reuse = call("submission.reuse", inputs=inputs, **key)
+    if kind.takes_text and can_reuse and not (has_draft or selection):
+        return h(
+            "div.actions",
+            button(_("Edit your last version"), reuse, "edit"),
+            button(_("Start over"), call("submission.start_over", assignment=assignment), kind="quiet"),
+        )
+    has_box = kind.takes_text or (kind is FormInputs.FILES and has_draft)
+    content: list[Content] = [has_box and box_part(assignment, submitted)]
+    if text and not has_box:
+        content.append(disclosure(_("Unsubmitted text"), h("p.verbatim", text)))
+    if kind is not FormInputs.TEXT:
+        content.append(await _files(app, key, selection, reuse if can_reuse else None, has_box=has_box))
+    elif selection is not None:  # The assignment used to ask for files.
+        content.append(leftover_card(selection))
+    if has_box or selection is not None:
+        content.append(await _submit_controls(app, assignment, kind, has_box=has_box))
+    return h(
+        "form.stack",
+        content,
+        action=call("submission.submit", assignment=assignment, title=title, inputs=inputs),
+    )
 
+
+async def _files(
+    app: App,
+    key: dict[str, str],
+    selection: StoredSelection | None,
+    reuse: dict[str, object] | None,
+    *,
+    has_box: bool,
+) -> Content:
     def picker(text: str, symbol: str, **attrs: object) -> Element:
         action = call("submission.add_files", is_from_camera="capture" in attrs, **key)
         field = h("input.unseen", type="file", action=action, **attrs)
@@ -54,40 +157,26 @@ async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool, p
         picker(_("Take a photo"), "image", accept="image/*", capture="environment"),
         picker(_("Add files"), "paperclip", multiple=True),
     )
-    can_reuse = can_reuse or bool(await app.uploads.last_delivered(int(assignment)))
-    reuse = can_reuse and button(
-        _("Add the files of your last version"), call("submission.reuse_files", **key), kind="quiet"
-    )
-    text = await app.load_autosave(f"answer/{assignment}")  # if the assignment used to ask for text
-    typed = text and disclosure(_("Unsubmitted text"), h("p.verbatim", text))
-    if selection is None:
-        return h("form.stack", typed, pickers, reuse)
+    has_reused = selection is not None and any(file.original.is_carried_over for file in selection.files)
+    content: list[Content] = [pickers]
+    if reuse is not None and not has_reused:
+        content.append(button(_("Add the files of your last version"), reuse, kind="quiet"))
+    if selection is not None:
+        content.append(await list_selection(app, selection))
+    if selection is not None or (has_box and reuse is not None):
+        content.append(part("selection.warnings", "uploads", assignment=key["assignment"], has_box=has_box))
+    return content
+
+
+async def _submit_controls(app: App, assignment: str, kind: FormInputs, *, has_box: bool) -> Content:
     autosave = f"note/{assignment}"
-    return h(
-        "form.stack",
-        typed,
-        pickers,
-        reuse,
-        await list_selection(app, selection),
-        part("selection.warnings", "uploads", assignment=assignment),
-        text_field(
-            _("Comment for your instructor (optional)"),
-            "note",
-            autosave,
-            await app.load_autosave(autosave),
-            rows=2,
-        ),
-        h(
-            "div.group.pinned",
-            h(
-                "p.muted.unsent",
-                _("Not submitted yet. Press Submit when your files are ready."),
-                data_announce=True,
-            ),
-            h("button.button.primary", icon("send"), _("Submit")),
-        ),
-        action=call("submission.submit_files", assignment=assignment),
-    )
+    note = await app.load_autosave(autosave)
+    comment = text_field(_(form_labels.COMMENT_LABEL), "note", autosave, note, rows=2)
+    reminder = h("p.muted.unsent", form_labels.unsubmitted_reminder(takes_text=has_box), data_announce=True)
+    submit_button = h("button.button.primary", icon("send"), _("Submit"))
+    # Above a phone's keyboard, a pinned button would cover the text that is being typed.
+    group = h("div.group" if has_box else "div.group.pinned", reminder, submit_button)
+    return (kind is not FormInputs.TEXT or bool(note)) and comment, group
 
 
 async def add_files(
@@ -99,122 +188,147 @@ async def add_files(
     pdf_name: str = "",
     is_from_camera: bool = False,
 ) -> Effect:
+    source = FileSource.CAMERA if is_from_camera else FileSource.PICKER
     for file in files:
-        await app.selections.add(int(assignment), title, pdf_name, file, is_from_camera=is_from_camera)
+        await app.selections.add(int(assignment), title, pdf_name, file, source)
     return Effect()
 
 
-async def _last_files(app: App, assignment: str) -> list[ChosenFile]:
-    if delivered := await app.uploads.last_delivered(int(assignment)):
-        return await app.uploads.files(delivered)
-    session = await app.session()
-    details = await load_assignment_details(session, assignment=int(assignment))
-    stored = await open_own_submission(session, version=details.versions[0])
-    if any("/" in file.name for file in stored.files):
-        raise InvalidInputError(
-            _("Your last version contains folders."), hint=_("Open it on a school computer.")
-        )
-    return [ChosenFile(file.name, await stored.read(file)) for file in stored.files]
-
-
-async def reuse_files(app: App, *, assignment: str, title: str, pdf_name: str) -> Effect:
-    """Add the files of the student's last submission to their selection, before any chosen images.
-
-    A file is skipped if one of the same name is already chosen, unless it is an image.
-    """
-    selection = await _selection(app, assignment)
-    chosen = {file.name for file in selection.files} if selection else set()
-    files = [
-        file
-        for file in await _last_files(app, assignment)
-        if file.name not in chosen or file_type(file.name) is FileType.IMAGE
-    ]
-    await add_files(app, assignment=assignment, title=title, files=files, pdf_name=pdf_name)
-    for image in selection.images if selection else ():
-        await app.selections.move(int(assignment), image.id, MAX_SUBMISSION_FILES)
+async def submit(
+    app: App,
+    *,
+    assignment: str,
+    title: str,
+    inputs: str,
+    text: str | None = None,
+    seen: str | None = None,
+    note: str | None = None,
+) -> Effect:
+    """Queue the typed answer and the chosen files as one submission. `text` is None without a box."""
+    if text is None:
+        return await submit_files(app, assignment=assignment, note=note)
+    takes_files = FormInputs(inputs) is not FormInputs.TEXT
+    has_files = takes_files and await _selection(app, assignment) is not None
+    if await _uploads(app, assignment):  # Another tab has just submitted.
+        return Effect()
+    if text.strip() or not has_files:
+        check_answer(text, accepts_files=takes_files)
+    answer = await app.answers.open(int(assignment))
+    saved = answer.autosave.answer
+    if text == saved.text.replace("\r\n", "\n").replace("\r", "\n"):  # A text area has one kind of line end.
+        text = saved.text
+    elif seen is None or parse_version(seen) == saved.clock:
+        answer.autosave.edit(text, saved.submitted)
+    data = text.encode(errors="replace") if text.strip() else b""
+    if has_files:
+        await app.selections.submit(int(assignment), note or "", data)
+    else:
+        await app.uploads.add(int(assignment), title, [ChosenFile(ANSWER_FILE_NAME, data)], note or "")
+    answer.is_started = False
+    await app.save_autosave(f"note/{assignment}", "")
     return Effect()
 
 
-async def submit_files(app: App, *, assignment: str, note: str | None = None) -> Effect:
-    """Queue the chosen files. `note` defaults to the saved comment."""
+async def submit_files(
+    app: App, *, assignment: str, note: str | None = None, with_text: bool = False
+) -> Effect:
+    """Queue the chosen files, and the saved answer if `with_text`. `note` defaults to the saved comment."""
     autosave = f"note/{assignment}"
-    await app.selections.submit(int(assignment), await app.load_autosave(autosave) if note is None else note)
+    note = await app.load_autosave(autosave) if note is None else note
+    answer = (await _unsubmitted_text(app, assignment)).encode() if with_text else None
+    await app.selections.submit(int(assignment), note, answer)
     await app.save_autosave(autosave, "")
     return Effect()
 
 
-async def edit_files(
-    app: App, *, assignment: str, title: str, pdf_name: str, upload: str, note: str
-) -> Effect:
-    """Stop sending, and put the files back in the form."""
-    if not await app.selections.reopen(int(assignment), upload):
-        files = await app.uploads.files(upload)
-        await add_files(app, assignment=assignment, title=title, files=files, pdf_name=pdf_name)
-    await app.save_autosave(f"note/{assignment}", note)
-    return await discard(app, upload=upload)
+async def start_over(app: App, *, assignment: str) -> Effect:
+    """Begin a new version with an empty form."""
+    answer = await app.answers.open(int(assignment))
+    if not await _unsubmitted_text(app, assignment):
+        answer.autosave.edit("")
+    answer.is_started = True
+    app.emit("uploads")
+    return Effect()
 
 
-async def answer_form(app: App, *, assignment: str, title: str, can_reuse: bool) -> Element:
-    if uploads := await _uploads(app, assignment):
-        edit = call("submission.edit_answer", assignment=assignment, upload=uploads[0].id)
-        return _status(uploads[0], edit if uploads[0].names == (ANSWER_FILE_NAME,) else None)
-    can_reuse = can_reuse or bool(await app.uploads.last_delivered(int(assignment)))
-    autosave = f"answer/{assignment}"
-    reuse = call("submission.reuse_answer", assignment=assignment)
-    selection = await _selection(app, assignment)  # if the assignment used to ask for files
-    return h(
-        "form.stack",
-        leftover_card(selection) if selection else None,
-        text_field(_("Your answer"), "text", autosave, await app.load_autosave(autosave), rows=10),
-        can_reuse and button(_("Insert your last answer"), reuse, kind="quiet"),
-        h("p.muted", _("Your text is saved on this device. It is not submitted until you press Submit.")),
-        h("button.button.primary", icon("send"), _("Submit")),
-        action=call("submission.submit_answer", assignment=assignment, title=title),
-    )
-
-
-async def submit_answer(app: App, *, assignment: str, title: str, text: str) -> Effect:
-    check_answer(text)
-    await app.uploads.add(
-        int(assignment), title, [ChosenFile(ANSWER_FILE_NAME, text.encode(errors="replace"))]
-    )
-    await app.save_autosave(f"answer/{assignment}", "")
-    return Effect(fields={f"answer/{assignment}": ""})
-
-
-async def _stored_answer(app: App, upload: str) -> str:
-    return (await app.uploads.files(upload))[0].data.decode(errors="replace")
-
-
-async def reuse_answer(app: App, *, assignment: str) -> Effect:
+async def _last_version(app: App, assignment: str, kind: FormInputs) -> _Work:
+    has_box = kind.takes_text or (kind is FormInputs.FILES and bool(await _unsubmitted_text(app, assignment)))
     if delivered := await app.uploads.last_delivered(int(assignment)):
-        return await _prepend_answer(app, assignment, await _stored_answer(app, delivered))
+        files = await app.uploads.files(delivered)
+        return _Work.split(files, await app.uploads.note(delivered), has_box=has_box)
     session = await app.session()
     details = await load_assignment_details(session, assignment=int(assignment))
-    return await _prepend_answer(app, assignment, await load_typed_answer(session, details.versions[0]))
+    stored = await open_own_submission(session, version=details.versions[0])
+    wanted = [file for file in stored.files if kind is not FormInputs.TEXT or file.name == ANSWER_FILE_NAME]
+    if any("/" in file.name for file in wanted):
+        raise InvalidInputError(
+            _("Your last version contains folders."), hint=_("Open it on a school computer.")
+        )
+    files = [ChosenFile(file.name, await stored.read(file)) for file in wanted]
+    return _Work.split(files, stored.note, has_box=has_box)
 
 
-async def edit_answer(app: App, *, assignment: str, upload: str) -> Effect:
-    """Stop sending, and put the text back in the form."""
-    effect = await _prepend_answer(app, assignment, await _stored_answer(app, upload))
+async def reuse(app: App, *, assignment: str, title: str, pdf_name: str, inputs: str) -> Effect:
+    """Put the student's last submission in the form. What they have typed or chosen since then stays."""
+    kind = FormInputs(inputs)
+    work = await _last_version(app, assignment, kind)
+    if kind is not FormInputs.TEXT:
+        await _add_earlier_files(app, assignment, title, pdf_name, work.files)
+    if kind.takes_text:
+        answer = await app.answers.open(int(assignment))
+        answer.is_started = True
+        if not answer.autosave.answer.text:
+            answer.autosave.edit(work.text)
+    return await _restore_note(app, assignment, work.note)
+
+
+async def _add_earlier_files(
+    app: App, assignment: str, title: str, pdf_name: str, files: Sequence[ChosenFile]
+) -> None:
+    """Add files before any chosen images. One whose name is taken is skipped, unless it is an image."""
+    selection = await _selection(app, assignment)
+    chosen = {file.name for file in selection.files} if selection else set()
+    for file in files:
+        if file.name not in chosen or file_type(file.name) is FileType.IMAGE:
+            await app.selections.add(int(assignment), title, pdf_name, file, FileSource.LAST_VERSION)
+    for image in selection.images if selection else ():
+        await app.selections.move(int(assignment), image.id, MAX_SUBMISSION_FILES)
+    if any(file.name == DEFAULT_PDF_NAME for file in files):  # The student chose One PDF last time.
+        await app.selections.set_format(int(assignment), PhotoFormat.PDF)
+
+
+async def _restore_note(app: App, assignment: str, note: str) -> Effect:
+    autosave = f"note/{assignment}"
+    note = await app.load_autosave(autosave) or note
+    await app.save_autosave(autosave, note)
+    app.emit("uploads")
+    return Effect(fields={autosave: note})
+
+
+async def edit(app: App, *, assignment: str, title: str, pdf_name: str, inputs: str, upload: str) -> Effect:
+    """Stop sending, and put the work back in the form."""
+    answer = await app.answers.open(int(assignment))
+    typed = answer.autosave.answer.text
+    has_box = FormInputs(inputs).takes_text or await app.uploads.typed_answer(upload) == typed.encode()
+    work = _Work.split(await app.uploads.files(upload), await app.uploads.note(upload), has_box=has_box)
+    if not await app.selections.reopen(int(assignment), upload):
+        await _add_earlier_files(app, assignment, title, pdf_name, work.files)
+    typed = answer.autosave.answer.text
+    if work.text not in typed:
+        answer.autosave.edit("\n\n".join(filter(None, (work.text, typed))))
+        await answer.flush()
+    answer.is_started = has_box
+    effect = await _restore_note(app, assignment, work.note)
     await app.uploads.discard(upload)
     return effect
 
 
-async def _prepend_answer(app: App, assignment: str, text: str) -> Effect:
-    autosave = f"answer/{assignment}"
-    typed = await app.load_autosave(autosave)
-    text = typed if text in typed else "\n\n".join(filter(None, (text, typed)))
-    await app.save_autosave(autosave, text)
-    return Effect(fields={autosave: text})
-
-
 async def leftovers(app: App, *, assignment: str) -> Element:
     """Show unsent work for an assignment that is closed or cannot be loaded."""
-    text = await app.load_autosave(f"answer/{assignment}")
+    text = await _unsubmitted_text(app, assignment)
     uploads = [card(upload.title, _status(upload, None)) for upload in await _uploads(app, assignment)]
     selection = await _selection(app, assignment)
-    files = leftover_card(selection) if selection else None
+    files = leftover_card(selection, with_text=bool(text.strip())) if selection else None
     return h("div.stack", uploads, files, text and card(_("Not submitted"), h("p.verbatim", text)))
 
 

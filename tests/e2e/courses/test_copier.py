@@ -36,7 +36,7 @@ from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.announcements import Announcement
-from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
+from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, SubmissionType
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material, Solutions
 from lms_desktop.school.courses.sections import Section
@@ -216,6 +216,19 @@ async def test_duplicate_that_stops_at_any_write_is_completed_by_the_next(
     copies = [details for details in work if details[0].title.endswith("(copy)")]
     assert writes > 2
     assert copies == [copies[-1]] * writes
+
+
+@async_test
+async def test_course_copy_keeps_each_assignments_kind_of_submission(classroom: Classroom) -> None:
+    staff = classroom.instructor
+    kind = SubmissionType.TEXT_AND_FILES
+    content = Assignment("Essay", "", None, await staff.now_ms(), staff.zone, 100, submission_type=kind)
+    await course.add_assignment(staff, course=classroom.course, content=content)
+    plan = await preview_copy(staff, course=classroom.course, days=364)
+    copied, _failures = await copy_course(staff, plan=plan, content=plan.content)
+    items = [item for item in (await load_plan(staff, copied)).items if item.is_coursework]
+    copies = [await find_coursework(staff, copied, item.plan_id) for item in items]
+    assert sorted(work.content.submission_type for work in copies) == [SubmissionType.FILES, kind]
 
 
 @pytest.mark.parametrize(("days", "kept"), [(0, [10, 400]), (364, [400])])

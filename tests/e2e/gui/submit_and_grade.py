@@ -268,7 +268,8 @@ class SubmitAndGradeScenario:
         self, driver: GuiDriver, path: Path, origin: DemoNode, victim: DemoNode
     ) -> None:
         """Submit on `origin` and kill `victim` mid-upload. Other nodes are suspended until then."""
-        await driver.click("submission.drop.choose")
+        has_previous_files = bool(driver.page._details.versions)
+        await driver.click("submission.add" if has_previous_files else "submission.drop.choose")
         await driver.choose_file(path)
         await driver.activate()
         others = [machine for machine in self.school.nodes if machine is not origin]

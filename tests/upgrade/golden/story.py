@@ -698,7 +698,9 @@ class Story:
         write_essay(attempt, "Half a thought")
         await attempt.save()
         await self._publish("unsent")
-        typed = AnswerAutosave(mia, await self._publish("typed"))
+        essay = replace(self._assignment("typed"), submission_type=SubmissionType.TEXT_AND_FILES)
+        self.ids["typed"] = (await course.add_assignment(staff, course=self.course, content=essay)).record_id
+        typed = AnswerAutosave(mia, self.ids["typed"])
         await typed.load()
         typed.edit("Half an answer")
         await typed.sync()

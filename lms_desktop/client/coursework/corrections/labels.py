@@ -20,6 +20,7 @@ _CONTEXT_CHARS: Final = 40
 _SUBMISSION_TYPES: Final = {
     SubmissionType.FILES: N_("Files"),
     SubmissionType.TEXT: N_("A typed answer"),
+    SubmissionType.TEXT_AND_FILES: N_("A typed answer and files"),
     SubmissionType.NONE: N_("Nothing to submit"),
     SubmissionType.DISCUSSION: N_("Posts"),
     SubmissionType.PAPER: N_("On paper"),
@@ -77,9 +78,9 @@ def _describe_files(files: FileSet | None) -> str:
 
 
 def _describe_submission(state: CopyState) -> str:
-    kind, required, _is_exclusive, max_bytes = (state.values[name] for name in ItemPart.SUBMISSION.fields)
-    details = (format_requirements(required), format_size(max_bytes)) if kind is SubmissionType.FILES else ()
-    return ", ".join(filter(None, (_(_SUBMISSION_TYPES[kind]), *details)))
+    chosen, required, _is_exclusive, max_bytes = (state.values[name] for name in ItemPart.SUBMISSION.fields)
+    details = (format_requirements(required), format_size(max_bytes)) if chosen.kind.takes_files else ()
+    return ", ".join(filter(None, (_(_SUBMISSION_TYPES[chosen]), *details)))
 
 
 def _describe_criterion(criterion: Criterion) -> str:

@@ -1,0 +1,120 @@
+"""One submission has a typed answer and files."""
+
+import copy
+from pathlib import Path
+
+from lms_desktop.client.courses import course
+from lms_desktop.client.coursework.coursework import Coursework
+from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.school.courses.assignments import SubmissionType
+from lms_desktop.school.courses.plan_items import ItemKind
+from lms_desktop.school.submissions.submissions import list_assignment_submissions
+from lms_desktop.views.coursework.tabs import Tab
+from tests.views.actor import Actor, OpenApp
+from tests.views.coursework.pages import choose_submission_type, open_new, switch_to
+from tests.views.navigation import navigate, sign_out
+from tests.views.sample_courses import publish
+from tests.views.submissions.test_typed_answers import edit
+from tests.web.photos import plain_photo
+
+
+def open_work(zofia: Actor) -> int:
+    assignment = publish(zofia)
+    edit(zofia, assignment, submission_type=SubmissionType.TEXT_AND_FILES)
+    navigate(zofia, "assignment", assignment)
+    zofia.wait_for_text("Course staff can read and collect your work")
+    return assignment
+
+
+def attach(zofia: Actor, path: Path, data: bytes) -> None:
+    path.write_bytes(data)
+    selection = zofia.page.submit_panel.selection
+    selection.add_files([path])
+    zofia.wait_until(lambda: selection.prepared and path in [each.path for each in selection.prepared.files])
+
+
+def newest_files(zofia: Actor, assignment: int) -> dict[str, bytes]:
+    session = zofia.window.session
+    version = max(
+        zofia.run(session.query(list_assignment_submissions, assignment)), key=lambda row: row.number
+    )
+    stored = zofia.run(open_own_submission(session, version=version))
+    return {file.name: zofia.run(stored.read(file)) for file in stored.files}
+
+
+def test_an_answer_and_its_files_are_submitted_revised_and_graded_together(
+    open_app: OpenApp, tmp_path: Path
+) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = open_work(zofia)
+    zofia.press("submission.submit")
+    zofia.wait_for_text("Type your answer or add a file first.")
+    zofia.type("submission.answer", "Mars")
+    photo = plain_photo("white")
+    attach(zofia, tmp_path / "working.jpg", photo)
+    attach(zofia, tmp_path / "answer.txt", b"Notes")
+    zofia.settle()
+    zofia.window.grab().save("/tmp/scratch-phone/form.png")
+    zofia.press("submission.submit", settle=False)
+    zofia.wait_for_text("RECEIPT")
+    files = {"answer (2).txt": b"Notes", "working.jpg": photo}
+    assert newest_files(zofia, assignment) == {"answer.txt": b"Mars", **files}
+
+    zofia.press("submission.resubmit")
+    zofia.wait_for_text("Kept from your last version")
+    zofia.wait_until(lambda: zofia.find("submission.answer").toPlainText() == "Mars")
+    zofia.press("submission.submit")
+    zofia.wait_for_text("No changes since your last submission")
+    zofia.find("submission.answer").setPlainText("Mars and Venus")
+    zofia.press("submission.submit", settle=False)
+    zofia.wait_for_text("Version 2")
+    assert newest_files(zofia, assignment) == {"answer.txt": b"Mars and Venus", **files}
+
+    omar = open_app("C").sign_in("omar")
+    navigate(omar, "grading", assignment)
+    omar.wait_until(lambda: omar.page.file.path == ("answer (2).txt",))
+    assert omar.find("grading.pdf.answer.text").toPlainText() == "Mars and Venus"
+    omar.page.chooser.chosen.emit(omar.page.chooser.select("working.jpg"))
+    omar.wait_until(lambda: omar.page.file.path == ("working.jpg",))
+    omar.settle()
+    omar.window.grab().save("/tmp/scratch-phone/grading.png")
+    assert omar.find("grading.pdf.answer.text").toPlainText() == "Mars and Venus"
+
+
+def test_chosen_files_and_text_wait_together_until_the_next_sign_in(
+    open_app: OpenApp, tmp_path: Path
+) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = open_work(zofia)
+    zofia.settle()
+    zofia.window.grab().save("/tmp/scratch-phone/empty.png")
+    zofia.type("submission.answer", "Mars")
+    attach(zofia, tmp_path / "notes.txt", b"Notes")
+    sign_out(zofia, "Not submitted yet: Planets")
+    navigate(zofia.sign_in("zofia"), "assignment", assignment)
+    zofia.wait_for_text("notes.txt")
+    assert zofia.run(zofia.page.submit_panel.submit_prepared_work())
+    assert newest_files(zofia, assignment) == {"answer.txt": b"Mars", "notes.txt": b"Notes"}
+
+
+def test_new_assignments_take_both_unless_they_require_files_or_the_school_is_older(
+    open_app: OpenApp,
+) -> None:
+    omar = open_app("A").sign_in("omar")
+    session = omar.window.session
+    number = omar.run(course.list_courses(session))[0].course
+    open_new(omar, number)
+    settings = switch_to(omar, Tab.SETTINGS)._settings
+    assert settings.submission_type is SubmissionType.TEXT_AND_FILES
+    settings._files.files.setText("report.pdf")
+    assert settings.submission_type is SubmissionType.FILES
+    choose_submission_type(omar, "A typed answer and files")
+    settings._files.files.setText("working.jpg")
+    assert settings.submission_type is SubmissionType.TEXT_AND_FILES
+
+    older = copy.copy(session)
+    older.rules_version = 2
+    assert (
+        Coursework.new(older, number, 1, "UTC", ItemKind.ASSIGNMENT).content.submission_type
+        is SubmissionType.FILES
+    )
