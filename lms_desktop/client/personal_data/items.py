@@ -15,7 +15,7 @@ from lms_desktop.client.gradebook.explanation import format_percent
 from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.grading.grading_list import open_submission
 from lms_desktop.client.grading.points import format_grade, format_points
-from lms_desktop.client.grading.rubrics.rubric_text import format_criterion_score
+from lms_desktop.client.grading.rubrics.rubric_labels import format_criterion_score
 from lms_desktop.client.keys.encryption import (
     SUBMISSION,
     ExchangeContent,

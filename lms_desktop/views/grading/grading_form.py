@@ -18,7 +18,7 @@ from lms_desktop.client.grading.grading_list import GradingList, GradingRow
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.regrade_requests import Regrades, RegradeThread
 from lms_desktop.client.grading.rubric_scores import rescore_grade
-from lms_desktop.client.grading.rubrics.rubric_text import describe_adjustment
+from lms_desktop.client.grading.rubrics.rubric_labels import describe_adjustment
 from lms_desktop.client.keys.encryption import FeedbackFiles, GradeContent
 from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import _

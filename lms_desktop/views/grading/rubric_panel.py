@@ -23,7 +23,7 @@ from lms_desktop.assessment.rubrics import (
 )
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
-from lms_desktop.client.grading.rubrics.rubric_text import format_criterion_score, format_item_points
+from lms_desktop.client.grading.rubrics.rubric_labels import format_criterion_score, format_item_points
 from lms_desktop.i18n import _
 from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.widgets.common import (

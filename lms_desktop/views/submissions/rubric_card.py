@@ -19,7 +19,7 @@ from lms_desktop.client.grading.regrade_requests import (
     request_regrade,
 )
 from lms_desktop.client.grading.rubric_scores import load_rubric
-from lms_desktop.client.grading.rubrics.rubric_text import (
+from lms_desktop.client.grading.rubrics.rubric_labels import (
     describe_adjustment,
     format_criterion_score,
     format_item_points,

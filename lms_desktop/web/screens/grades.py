@@ -19,7 +19,7 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.own_totals import load_own_totals
 from lms_desktop.client.gradebook.terms import narrow_to_term
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
-from lms_desktop.client.grading.rubrics.rubric_text import (
+from lms_desktop.client.grading.rubrics.rubric_labels import (
     describe_adjustment,
     format_criterion_score,
     format_item_points,

@@ -24,6 +24,7 @@ from lms_desktop.client.grading.points import (
     parse_points,
     parse_points_adjustment,
 )
+from lms_desktop.client.grading.rubrics.rubric_labels import format_item_points
 from lms_desktop.client.grading.rubrics.rubrics import check_rubric
 from lms_desktop.client.tables.reader import read_table
 from lms_desktop.client.tables.sheet import join_cells
@@ -56,17 +57,6 @@ class CriterionText(Struct):
     points: str = ""
     items: list[RubricItemText] = field(default_factory=list)
     id: int = field(default_factory=_new_id)
-
-
-def format_item_points(criterion: Criterion, item: RubricItem) -> str:
-    """Format a level as "3", an addition as "+3" and a deduction as "-3"."""
-    is_addition = item.points > 0 and criterion.kind is not CriterionKind.LEVELS
-    return ("+" if is_addition else "") + format_points(item.points)
-
-
-def format_criterion_score(criterion: Criterion, score: int | None) -> str:
-    """Format a score as "3 / 5", or a penalty as "-2"."""
-    return format_points(score) + (f" / {format_points(criterion.points)}" if criterion.points else "")
 
 
 def format_rubric(rubric: Rubric) -> list[CriterionText]:
@@ -226,8 +216,3 @@ def _read_items(path: Path, on_note: Callable[[str], None]) -> Iterator[dict[str
         is_units = line == table.rows[0][0] and not row["criterion"] and not find_mark(row["points"])
         if not is_units:
             yield row
-
-
-def describe_adjustment(points: int) -> str:
-    """Describe the points, in hundredths, that a grader added to a rubric's total."""
-    return _("Adjustment: {points}").format(points=("+" if points > 0 else "") + format_points(points))
