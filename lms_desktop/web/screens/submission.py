@@ -6,7 +6,7 @@ from enum import Enum
 from typing import NamedTuple, Self
 
 from lms_desktop.client.courses.file_requirements import matches_requirements
-from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError
 from lms_desktop.client.submissions import form_labels
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.submissions.submit import open_own_submission
@@ -254,8 +254,9 @@ async def start_over(app: App, *, assignment: str) -> Effect:
 async def _last_version(app: App, assignment: str, kind: FormInputs) -> _Work:
     has_box = kind.takes_text or (kind is FormInputs.FILES and bool(await _unsubmitted_text(app, assignment)))
     if delivered := await app.uploads.last_delivered(int(assignment)):
-        files = await app.uploads.files(delivered)
-        return _Work.split(files, await app.uploads.note(delivered), has_box=has_box)
+        with contextlib.suppress(InvalidFileError):  # The school has just accepted it, and has the files.
+            files = await app.uploads.files(delivered)
+            return _Work.split(files, await app.uploads.note(delivered), has_box=has_box)
     session = await app.session()
     details = await load_assignment_details(session, assignment=int(assignment))
     stored = await open_own_submission(session, version=details.versions[0])

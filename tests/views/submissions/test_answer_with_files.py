@@ -54,7 +54,6 @@ def test_an_answer_and_its_files_are_submitted_revised_and_graded_together(
     attach(zofia, tmp_path / "working.jpg", photo)
     attach(zofia, tmp_path / "answer.txt", b"Notes")
     zofia.settle()
-    zofia.window.grab().save("/tmp/scratch-phone/form.png")
     zofia.press("submission.submit", settle=False)
     zofia.wait_for_text("RECEIPT")
     files = {"answer (2).txt": b"Notes", "working.jpg": photo}
@@ -62,10 +61,11 @@ def test_an_answer_and_its_files_are_submitted_revised_and_graded_together(
 
     zofia.press("submission.resubmit")
     zofia.wait_for_text("Kept from your last version")
-    zofia.wait_until(lambda: zofia.find("submission.answer").toPlainText() == "Mars")
+    box = zofia.find("submission.answer")
+    zofia.wait_until(lambda: box.toPlainText() == "Mars")
     zofia.press("submission.submit")
     zofia.wait_for_text("No changes since your last submission")
-    zofia.find("submission.answer").setPlainText("Mars and Venus")
+    box.setPlainText("Mars and Venus")
     zofia.press("submission.submit", settle=False)
     zofia.wait_for_text("Version 2")
     assert newest_files(zofia, assignment) == {"answer.txt": b"Mars and Venus", **files}
@@ -77,7 +77,6 @@ def test_an_answer_and_its_files_are_submitted_revised_and_graded_together(
     omar.page.chooser.chosen.emit(omar.page.chooser.select("working.jpg"))
     omar.wait_until(lambda: omar.page.file.path == ("working.jpg",))
     omar.settle()
-    omar.window.grab().save("/tmp/scratch-phone/grading.png")
     assert omar.find("grading.pdf.answer.text").toPlainText() == "Mars and Venus"
 
 
@@ -87,7 +86,6 @@ def test_chosen_files_and_text_wait_together_until_the_next_sign_in(
     zofia = open_app("A").sign_in("zofia")
     assignment = open_work(zofia)
     zofia.settle()
-    zofia.window.grab().save("/tmp/scratch-phone/empty.png")
     zofia.type("submission.answer", "Mars")
     attach(zofia, tmp_path / "notes.txt", b"Notes")
     sign_out(zofia, "Not submitted yet: Planets")
