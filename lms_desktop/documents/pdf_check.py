@@ -1,7 +1,7 @@
 """`lms-desktop pdfcheck`: validate PDFs in a subprocess, so that a malicious file cannot crash the app.
 
-Each request is a path. The JSON response has either "pages" and "placeholder" (form, portfolio or empty), or
-"problem" (missing, empty, not_pdf, truncated, encrypted, damaged, no_pages or many_pages).
+Each request is a path. The JSON response has either "pages", "comments" and "placeholder" (form, portfolio or
+empty), or "problem" (missing, empty, not_pdf, truncated, encrypted, damaged, no_pages or many_pages).
 """
 
 import json
@@ -9,6 +9,7 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from lms_desktop.documents.pdf_comments import has_comments
 from lms_desktop.system.pipe_server import serve_requests
 
 if TYPE_CHECKING:
@@ -61,11 +62,22 @@ def _parse(path: Path) -> dict[str, object]:
                 return {"problem": "many_pages"}
             pages = sum(1 for page in reader.pages if page.mediabox is not None)
             placeholder = placeholder_kind(reader)
+            comments = _find_comments(reader)
     except MemoryError:
         raise
     except Exception:  # a malformed file can raise anything
         return {"problem": "damaged"}
-    return {"pages": pages, "placeholder": placeholder} if pages else {"problem": "no_pages"}
+    if not pages:
+        return {"problem": "no_pages"}
+    return {"pages": pages, "comments": comments, "placeholder": placeholder}
+
+
+def _find_comments(reader: "PdfReader") -> bool | None:
+    """Return None if the annotations are damaged, which is no reason to refuse a student's work."""
+    try:
+        return has_comments(reader)
+    except Exception:
+        return None
 
 
 def _declared_pages(reader: "PdfReader") -> int:

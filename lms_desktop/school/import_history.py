@@ -32,7 +32,8 @@ class StaffOnly(IntEnum):
 class ImportHistory(RecordContent):
     """The plan IDs of imported items, and the first 48 bits of the `content_key` of imported questions.
 
-    It also holds a hash of the plan ID and the `StaffOnly` mark of each marked item.
+    It also holds a hash of the plan ID and the `StaffOnly` mark of each marked item, and of each file that
+    students get with its hidden content.
 
     Records are immutable and have random slots. A course's import history is the union of all its records.
     Copying a course does not copy them.

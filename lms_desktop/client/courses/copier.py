@@ -18,13 +18,14 @@ The callers decide what is copied, and how:
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 
 from lms_desktop.client.batch import commit
 from lms_desktop.client.courses.dates import shift_optional
 from lms_desktop.client.courses.drafts import Content, Draft, copy_as_draft, publish
 from lms_desktop.client.courses.placement import Placement
+from lms_desktop.client.courses.stored_files import HiddenContentError
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.files.local_autosaves import SavedText
 from lms_desktop.client.records import LoadedRecord, save_record
@@ -74,9 +75,13 @@ class Copier:
 
         Raises:
             CannotDecryptError, NodeRequestError: Its files are not available.
+            HiddenContentError: It was written as a Staff only draft instead.
         """
         try:
             return await self.find_item(item) or await self._write_item(item)
+        except HiddenContentError:
+            await self._write_item(replace(item, is_draft=True, publish_at=None))
+            raise
         except CommandRejectedError:
             if number := await self.find_item(item):  # A colleague's app is making the same copy.
                 return number

@@ -4,13 +4,14 @@ Drafts are encrypted to the course staff. An item with no student activity can b
 back into a draft.
 
 Files lose their hidden content when they are stored, even in a draft, because nodes publish a scheduled draft
-as it is. The originals are kept in a Staff only draft of their own.
+as it is. The originals are kept in a Staff only draft of their own. Stored files are checked again whenever
+they are published or scheduled (see `stored_files`).
 """
 
 import asyncio
 import hashlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
-from contextlib import asynccontextmanager, suppress
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Generic, TypeVar
@@ -20,7 +21,8 @@ from msgspec.structs import replace
 from lms_desktop.client.courses.dates import require_ordered_dates
 from lms_desktop.client.courses.placement import Placement, hold_place, move, new_plan_id, reserve
 from lms_desktop.client.courses.previews import make_previews
-from lms_desktop.client.courses.staff_only import save_marks
+from lms_desktop.client.courses.staff_only import load_marks, save_included, save_marks
+from lms_desktop.client.courses.stored_files import HiddenContentError, Reupload, check_stored_files
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.errors import (
     CannotDecryptError,
@@ -37,7 +39,7 @@ from lms_desktop.client.files.blobs import (
     plaintext_manifest_hash,
     upload_files,
 )
-from lms_desktop.client.files.hidden_content import find_files_to_clean, write_clean_copy
+from lms_desktop.client.files.hidden_content import find_files_to_clean, find_hidden_content, write_clean_copy
 from lms_desktop.client.files.preflight import CheckedFile, check_size, inspect_all, raise_if_invalid
 from lms_desktop.client.keys.encryption import encrypt_item
 from lms_desktop.client.session import CommandRef, Session, WriteResult, encode_command
@@ -213,6 +215,7 @@ async def without_hidden_content(
         InvalidFileError: Another file has hidden content that cannot be left out.
     """
     originals = await find_files_to_clean(files, unchanged)
+    await _record_choices(session, course, plan_id, [each for each in files if each.file.sha256 in unchanged])
     if not originals:
         yield files
         return
@@ -227,6 +230,30 @@ async def without_hidden_content(
     if plan_id in order:
         following = (key for key in order[order.index(plan_id) + 1 :] if key != original_id)
         await move(session, course=course, items=[original_id], before=next(following, None))
+
+
+async def _record_choices(session: Session, course: int, plan_id: int, files: Sequence[CheckedFile]) -> None:
+    """Record the files that keep their hidden content, unless they do so because the item is Staff only."""
+    hashes = [content.entry.file.sha256 for content in await find_hidden_content(files) if content.kinds]
+    if hashes and (await load_marks(session, course, [plan_id])).get(plan_id) is not StaffOnly.HIDDEN_CONTENT:
+        await save_included(session, course, hashes)
+
+
+@asynccontextmanager
+async def _checking_stored_files(
+    session: Session, course: int, plan_id: int, content: Content, source: Draft[Content] | None
+) -> AsyncIterator[Reupload | None]:
+    """See `check_stored_files`. `source` is the draft that holds the files, or None if they are published."""
+    files = get_files(content)
+    if files is None:
+        yield None
+        return
+    if source is None or source.files is None:
+        stored = StoredFiles(session.link, files.manifest, None, files.files, files.empty_folders)
+    else:
+        stored = get_draft_files(session, source)
+    async with check_stored_files(session, course, plan_id, stored) as reupload:
+        yield reupload
 
 
 async def _save_originals(
@@ -300,14 +327,31 @@ async def publish(  # noqa: PLR0913
             unchanged=unchanged,
         )
     place = place or Placement()
-    if not files:
-        if draft is not None and (draft.is_quiz or _has_files(content)):
+    plan_id = await _find_plan_id_for_files(session, content, files, draft, place)
+    async with AsyncExitStack() as stack:
+        if not files:
+            check = _checking_stored_files(session, course, plan_id, content, draft)
+            files, unchanged = await stack.enter_async_context(check) or (files, unchanged)
+        if files:
+            cleaning = without_hidden_content(session, course, plan_id, content.title, files, unchanged)
+            cleaned = await stack.enter_async_context(cleaning)
+            content = _with_files(content, await upload_unencrypted(session, cleaned, on_progress))
+        elif draft is not None and (draft.is_quiz or _has_files(content)):
             await decrypt_files(session, draft)
         return await _send_publish(session, course, content, draft, place)
-    plan_id = place.plan_id if draft is None else await find_plan_id(session, course, draft.number)
-    async with without_hidden_content(session, course, plan_id, content.title, files, unchanged) as cleaned:
-        content = _with_files(content, await upload_unencrypted(session, cleaned, on_progress))
-        return await _send_publish(session, course, content, draft, place)
+
+
+async def _find_plan_id_for_files(
+    session: Session,
+    content: Content,
+    files: Sequence[CheckedFile],
+    draft: Draft[Content] | None,
+    place: Placement,
+) -> int:
+    """Return an item's plan ID. A draft's takes a query, so it is only looked up if there are files."""
+    if draft is not None and (files or _has_files(content)):
+        return await find_plan_id(session, draft.row.course, draft.number)
+    return place.plan_id
 
 
 async def _send_publish(
@@ -326,9 +370,9 @@ async def _send_publish(
     return sent
 
 
-def get_draft_files(session: Session, draft: Draft[Material]) -> StoredFiles:
+def get_draft_files(session: Session, draft: Draft[Content]) -> StoredFiles:
     """Return the attachments of a draft that has some."""
-    files = draft.content.files
+    files = get_files(draft.content)
     assert files is not None
     assert draft.files is not None
     return StoredFiles(
@@ -378,8 +422,13 @@ async def save_draft(  # noqa: PLR0913
     payload = DraftContent(_PUBLISH_COMMANDS[type(content)].KIND, b"", nonce, key, quiz)
     blob = draft.files if draft is not None and _has_files(content) else None
     place = place or Placement()
-    plan_id = await find_plan_id(session, course, draft.number) if draft and files else place.plan_id
-    async with without_hidden_content(session, course, plan_id, content.title, files, unchanged) as cleaned:
+    plan_id = await _find_plan_id_for_files(session, content, files, draft, place)
+    async with AsyncExitStack() as stack:
+        if publish_at is not None and not files:
+            check = _checking_stored_files(session, course, plan_id, content, draft)
+            files, unchanged = await stack.enter_async_context(check) or (files, unchanged)
+        cleaning = without_hidden_content(session, course, plan_id, content.title, files, unchanged)
+        cleaned = await stack.enter_async_context(cleaning)
         if cleaned:
             check_size(_total_size(cleaned), limits.MAX_UPLOAD_BYTES)
             previews, trailer = await make_previews(cleaned, on_progress)
@@ -468,6 +517,19 @@ async def copy_as_draft(
         CannotDecryptError, NodeRequestError: The files are not available.
         CommandRejectedError: The draft was rejected.
     """
+    place = place or Placement()
+    if publish_at is not None:
+        async with _checking_stored_files(session, course, place.plan_id, content, source) as reupload:
+            if reupload is not None:
+                return await save_draft(
+                    session,
+                    course=course,
+                    content=content,
+                    publish_at=publish_at,
+                    files=reupload.files,
+                    place=place,
+                    unchanged=reupload.unchanged,
+                )
     encrypted = await _reencrypt_files(session, course, content, source)
     return await _send_draft(
         session, course, content, encrypted, publish_at, None, place=place, restores=restores
@@ -533,7 +595,7 @@ async def publish_overdue(session: Session, *, course: int) -> None:
         for draft in await list_drafts(session, course=course):
             if scheduled.get(draft.number, cutoff) < cutoff:
                 # The draft may have been published meanwhile, or its files may be unavailable.
-                with suppress(CommandRejectedError, NodeRequestError, CannotDecryptError):
+                with suppress(CommandRejectedError, NodeRequestError, CannotDecryptError, HiddenContentError):
                     await publish(session, course=course, content=draft.content, draft=draft)
 
 
@@ -636,8 +698,13 @@ def _total_size(files: Sequence[CheckedFile]) -> int:
     return sum(entry.file.size for entry in files)
 
 
+def get_files(content: Content) -> FileSet | None:
+    """Return an item's attachments, if it has any."""
+    return None if isinstance(content, Announcement | Section) else content.files
+
+
 def _has_files(content: Content) -> bool:
-    return not isinstance(content, Announcement | Section) and content.files is not None
+    return get_files(content) is not None
 
 
 def _with_files(content: Content, files: FileSet) -> Content:

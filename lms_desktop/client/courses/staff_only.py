@@ -1,20 +1,26 @@
 """Marks the drafts that their source kept from students, so that no bulk action publishes them.
 
 A mark belongs to a plan ID, so it survives edits, and applies whenever that item is a draft. It is stored as
-a key of the course's `ImportHistory`, which every rules version has.
+a key of the course's `ImportHistory`, which every rules version has. The exception is stored in the same
+way: a file whose hidden content a teacher has chosen to include.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from hashlib import sha256
 
 from lms_desktop.client.courses.placement import new_plan_id
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.school.courses.materials import FileSet
 from lms_desktop.school.import_history import MAX_IMPORTED_KEYS, ImportHistory, StaffOnly
 
 
 def _key(plan_id: int, mark: StaffOnly) -> int:
     return int.from_bytes(sha256(b"staff-only/%d/%d" % (plan_id, mark)).digest()[:6])
+
+
+def _file_key(file_hash: bytes) -> int:
+    return int.from_bytes(sha256(b"included/" + file_hash).digest()[:6])
 
 
 async def _load_keys(session: Session, course_id: int) -> set[int]:
@@ -33,9 +39,31 @@ async def load_marks(session: Session, course_id: int, plan_ids: Iterable[int]) 
 
 async def save_marks(session: Session, course_id: int, marks: Mapping[int, StaffOnly]) -> list[WriteResult]:
     """Mark items by plan ID. Call it before writing them, so that an interruption leaves none unmarked."""
-    if not marks:
+    return await _save_keys(session, course_id, {_key(plan_id, mark) for plan_id, mark in marks.items()})
+
+
+async def load_included(session: Session, course_id: int, hashes: Collection[bytes]) -> set[bytes]:
+    """Return those of these SHA-256 hashes whose files students are to get with their hidden content."""
+    keys = await _load_keys(session, course_id) if hashes else set()
+    return {file_hash for file_hash in hashes if _file_key(file_hash) in keys}
+
+
+async def save_included(session: Session, course_id: int, hashes: Collection[bytes]) -> list[WriteResult]:
+    """Record a teacher's choice to hand out files as they are, by their SHA-256 hashes."""
+    return await _save_keys(session, course_id, set(map(_file_key, hashes)))
+
+
+async def copy_included(
+    session: Session, source_id: int, target_id: int, file_sets: Iterable[FileSet | None]
+) -> list[WriteResult]:
+    """Give another course the choices that were made about these files."""
+    hashes = {file.sha256 for file_set in file_sets if file_set for file in file_set.files}
+    return await save_included(session, target_id, await load_included(session, source_id, hashes))
+
+
+async def _save_keys(session: Session, course_id: int, wanted: set[int]) -> list[WriteResult]:
+    if not wanted:
         return []
-    wanted = {_key(plan_id, mark) for plan_id, mark in marks.items()}
     keys = sorted(wanted - await _load_keys(session, course_id))
     results = []
     for start in range(0, len(keys), MAX_IMPORTED_KEYS):

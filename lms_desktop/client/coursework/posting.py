@@ -25,7 +25,7 @@ from lms_desktop.client.courses.drafts import Content, Draft
 from lms_desktop.client.courses.placement import Placement, match_placement
 from lms_desktop.client.courses.plan import AnyDraft, load_plan
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
-from lms_desktop.client.courses.staff_only import save_marks
+from lms_desktop.client.courses.staff_only import copy_included, save_marks
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
@@ -158,6 +158,8 @@ async def _post(session: Session, course: int, source: _Stored, target: PostTarg
     if place and not existing:
         await _add_section(session, course, place, target)
     await _copy_mark(session, source, target.course, place)
+    for sent in await copy_included(session, course, target.course, [drafts.get_files(source.content)]):
+        await commit(session, sent)
     copy = source.copy(place, publish_at, as_draft=target.as_draft)
     if source.work:
         return await _post_coursework(session, source.work, copy, target, existing)

@@ -14,12 +14,14 @@ from msgspec.structs import replace
 
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.files.blobs import read_checked
+from lms_desktop.client.files.clean_files import is_known_clean, remember_clean
 from lms_desktop.client.files.download import file_write_error
-from lms_desktop.client.files.preflight import CheckedFile, inspect_content
+from lms_desktop.client.files.preflight import CheckedFile, can_hide_content, inspect_content
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.documents.office.conversion import CLEANED_FORMATS, clean_document
 from lms_desktop.file_types import file_extension
 from lms_desktop.i18n import N_, _
+from lms_desktop.trust.receipts import FileEntry
 
 _KINDS: Final = {
     "notes": N_("speaker notes"),
@@ -52,10 +54,17 @@ class HiddenContent:
         return _("Contains {kinds}.").format(kinds=names)
 
 
+def may_have_hidden_content(file: FileEntry) -> bool:
+    """Return whether `find_hidden_content` would have to read a file."""
+    return bool(file.size) and can_hide_content(file.name) and not is_known_clean(file)
+
+
 async def find_hidden_content(files: Sequence[CheckedFile]) -> list[HiddenContent]:
     """Return an entry for each file that has hidden content, or that could not be checked for it."""
     results = []
     for entry in files:
+        if not may_have_hidden_content(entry.file):
+            continue
         result = await inspect_content(entry)
         # Office repairs some packages that are too damaged for us to read.
         is_repairable = result.problem == "damaged" and await asyncio.to_thread(
@@ -66,6 +75,8 @@ async def find_hidden_content(files: Sequence[CheckedFile]) -> list[HiddenConten
                 entry.file.name
             )
             results.append(HiddenContent(entry, tuple(result.hidden), is_removable))
+        elif not result.problem:
+            remember_clean(entry.file)
     return results
 
 
@@ -100,18 +111,24 @@ async def write_clean_copy(entry: CheckedFile, folder: Path, name: str) -> Check
         data = clean_document(entry.file.name, b"".join(read_checked(entry)), stop)
         if not data:
             raise _choice_error(_("Its hidden content could not be left out."), entry)
-        try:
-            folder.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            folder.mkdir(mode=0o700, exist_ok=True)
-        except OSError as error:
-            raise file_write_error(folder, error) from error
+        make_private_folder(folder)
         file = replace(entry.file, size=len(data), sha256=hashlib.sha256(data).digest())
+        remember_clean(file)
         return replace(entry, raw_path=os.fsencode(write_file(folder / name, data)), file=file)
 
     try:
         return await asyncio.to_thread(write)
     finally:
         stop.set()
+
+
+def make_private_folder(folder: Path) -> None:
+    """Create a folder in the session's private one, if necessary. Blocking. Raises `FileWriteError`."""
+    try:
+        folder.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        folder.mkdir(mode=0o700, exist_ok=True)
+    except OSError as error:
+        raise file_write_error(folder, error) from error
 
 
 def _choice_error(message: str, entry: CheckedFile) -> InvalidFileError:

@@ -9,6 +9,7 @@ import hashlib
 import json
 import os
 import stat
+import zipfile
 from collections.abc import Sequence
 from functools import lru_cache
 from pathlib import Path, PurePath
@@ -18,11 +19,18 @@ from unicodedata import normalize
 from msgspec.structs import replace
 
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, file_read_error
+from lms_desktop.client.files.clean_files import remember_clean
 from lms_desktop.client.files.file_names import fold_name, portable_paths, summarize_names
 from lms_desktop.client.files.folder_scan import ExclusionPolicy, scan
 from lms_desktop.client.files.generated_files import GeneratedKind
 from lms_desktop.client.files.integrity import content_problem, name_problem
-from lms_desktop.documents.office.conversion import UNPREVIEWED_FORMATS, ConversionResult, inspect_document
+from lms_desktop.documents.archives import MAX_ZIP_MEMBERS, central_directory_size
+from lms_desktop.documents.office.conversion import (
+    ConversionResult,
+    inspect_document,
+    is_document,
+    list_documents,
+)
 from lms_desktop.documents.pdf_check import MAX_PDF_PAGES, check_header_and_trailer
 from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext
@@ -202,13 +210,30 @@ async def with_document_warning(entry: CheckedFile) -> CheckedFile:
     return replace(entry, warning=_(_DOCUMENT_WARNINGS[problem])) if problem in _DOCUMENT_WARNINGS else entry
 
 
+def can_hide_content(name: str) -> bool:
+    """Return whether `inspect_content` looks into files of this type."""
+    return file_type(name) in _INSPECTED_TYPES or is_document(name) or file_extension(name) == "zip"
+
+
 async def inspect_content(entry: CheckedFile) -> ConversionResult:
     """Report a document's hidden content or problem. Raises `InvalidFileError` if it has changed."""
     name = entry.file.name
-    can_hide = file_type(name) in _INSPECTED_TYPES or file_extension(name) in UNPREVIEWED_FORMATS
-    if entry.is_folder or not can_hide or not entry.file.size:
+    if entry.is_folder or not can_hide_content(name) or not entry.file.size:
+        return ConversionResult()
+    if file_extension(name) == "zip" and not await asyncio.to_thread(_has_documents, entry.path):
         return ConversionResult()
     return await asyncio.to_thread(_inspect_content, entry.path, PurePath(name).name, entry.file.sha256)
+
+
+def _has_documents(path: Path) -> bool:
+    """Return whether an archive lists any document. One that is damaged has its own warning."""
+    try:
+        if central_directory_size(path)[0] > MAX_ZIP_MEMBERS:
+            return False
+        with zipfile.ZipFile(path) as archive:
+            return bool(list_documents(archive))
+    except (OSError, ValueError, NotImplementedError, zipfile.BadZipFile):
+        return False
 
 
 @lru_cache(maxsize=_CACHED_INSPECTIONS)
@@ -425,6 +450,8 @@ def _check_pdfs(
 def _apply_pdf_result(pdf: CheckedFile, response: Any) -> CheckedFile | InvalidFileError:
     match response:
         case {"pages": int(pages), "placeholder": str(placeholder)}:
+            if response.get("comments") is False:
+                remember_clean(pdf.file)
             warning = " ".join(map(_, PLACEHOLDER_MESSAGES.get(placeholder, ())))
             return replace(pdf, pages=pages, warning=warning or pdf.warning)
         case {"problem": str(problem)}:

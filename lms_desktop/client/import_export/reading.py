@@ -125,7 +125,8 @@ async def read_course(
                 ]
             items[item.plan_id], files[item.plan_id] = _apply_checks(item, checked)
             usable = files[item.plan_id]
-            hidden = [] if course.is_own_export else await find_hidden_content(usable)
+            is_original = item.staff_only is StaffOnly.HIDDEN_CONTENT  # in an export of our own
+            hidden = [] if is_original else await find_hidden_content(usable)
             items[item.plan_id] = _with_hidden_content(items[item.plan_id], hidden, is_new=model.is_folder)
             cleaned = [content.entry for content in hidden if content.is_removable]
             unchanged.update(entry.file.sha256 for entry in usable if entry not in cleaned)

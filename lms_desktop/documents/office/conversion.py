@@ -4,11 +4,13 @@ import os
 import shutil
 import tempfile
 import threading
+import zipfile
 from pathlib import Path
 from typing import Final, Literal, NamedTuple
 
 import msgspec
 
+from lms_desktop.documents.archives import is_file_entry, zip_entry_name
 from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.i18n import _
 from lms_desktop.system.limited_process import ResourceLimitError, ResourceLimits, run_limited
@@ -121,6 +123,21 @@ def is_legacy(name: str, data: bytes) -> bool:
     return file_extension(name) in LEGACY_FORMATS and not data.startswith(b"PK")
 
 
+def is_document(name: str) -> bool:
+    """Return whether a file is a PDF or an office document, with or without a preview."""
+    return file_type(name) in (FileType.OFFICE, FileType.PDF) or file_extension(name) in UNPREVIEWED_FORMATS
+
+
+def list_documents(archive: zipfile.ZipFile) -> list[zipfile.ZipInfo]:
+    """Return the PDFs and office documents in a ZIP archive, without the lock files of open documents."""
+    names = {info: zip_entry_name(info) for info in archive.infolist()}
+    return [
+        info
+        for info, name in names.items()
+        if is_file_entry(name) and is_document(name) and info.file_size and "/~$" not in f"/{name}"
+    ]
+
+
 def find_libreoffice() -> str | None:
     """Return LibreOffice's executable. `LMS_DESKTOP_LIBREOFFICE` names another one, or "none"."""
     if (configured := os.environ.get("LMS_DESKTOP_LIBREOFFICE")) is not None:
@@ -130,7 +147,7 @@ def find_libreoffice() -> str | None:
 
 
 def inspect_document(name: str, data: bytes) -> ConversionResult:
-    """Report the hidden content or problem of an office, notebook, Markdown or HTML file. Blocking.
+    """Report the hidden content or problem of a document, notebook, Markdown, HTML or ZIP file. Blocking.
 
     It may use LibreOffice, so it is only for staff uploads.
     """

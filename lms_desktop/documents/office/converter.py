@@ -9,12 +9,14 @@ import json
 import subprocess
 import sys
 import tempfile
+import zipfile
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
 import msgspec
 
+from lms_desktop.documents.archives import zip_entry_name
 from lms_desktop.documents.office.conversion import (
     CLEANED_FORMATS,
     CONVERSION_LIMITS,
@@ -26,11 +28,13 @@ from lms_desktop.documents.office.conversion import (
     OfficeError,
     find_libreoffice,
     is_legacy,
+    list_documents,
 )
 from lms_desktop.documents.office.numbering import write_labels_as_text
 from lms_desktop.documents.office.package import OfficePackage, is_encrypted_ooxml
 from lms_desktop.documents.office.reader import paginate, read_sections, read_worksheets
 from lms_desktop.documents.office.student_copy import StudentCopy
+from lms_desktop.documents.pdf_comments import has_comments
 from lms_desktop.documents.text.layout import CELL_MARK, TEXT_ATTACHMENT, without_code_marks
 from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.resources import resource
@@ -97,6 +101,12 @@ def _convert(request: ConversionRequest) -> ConversionResult:
 
 def _inspect(request: ConversionRequest) -> ConversionResult:
     data = request.data
+    if file_extension(request.name) == "zip":
+        return _inspect_archive(data)
+    if file_type(request.name) is FileType.PDF:
+        from pypdf import PdfReader
+
+        return ConversionResult(hidden=["comments"] if has_comments(PdfReader(io.BytesIO(data))) else [])
     if file_extension(request.name) in UNPREVIEWED_FORMATS:
         if data.startswith(OLE_SIGNATURE) and not is_encrypted_ooxml(data):
             raise OfficeError("legacy")
@@ -110,6 +120,19 @@ def _inspect(request: ConversionRequest) -> ConversionResult:
     if package.format not in CLEANED_FORMATS:
         package = OfficePackage(data)
     return ConversionResult(hidden=sorted(package.hidden), format=package.format)
+
+
+def _inspect_archive(data: bytes) -> ConversionResult:
+    """Report what an archive's documents hide, and a problem if any of them could not be checked."""
+    hidden: set[str] = set()
+    problem = ""
+    with zipfile.ZipFile(io.BytesIO(data)) as archive:
+        for info in list_documents(archive):
+            result = _convert(ConversionRequest(zip_entry_name(info), archive.read(info), "inspect"))
+            hidden.update(result.hidden)
+            if result.problem in ("legacy", "large"):
+                problem = result.problem
+    return ConversionResult(hidden=sorted(hidden), problem=problem)
 
 
 def _upgrade(request: ConversionRequest) -> bytes:

@@ -215,13 +215,11 @@ class ReadCourse(Struct, frozen=True, tag=True):
     Attributes:
         licence: A localised line for each book.
         outline: For books, the plan IDs of all items in order, including those that were not chosen.
-        is_own_export: This program wrote it, so its files are already as their teacher chose to show them.
     """
 
     model: CourseModel
     licence: str = ""
     outline: tuple[int, ...] = ()
-    is_own_export: bool = False
 
 
 class SelectiveReader(Protocol):

@@ -42,7 +42,7 @@ _MAX_REJECTED_LISTED = 10
 def _open_package(package: Package, notes: list[str]) -> ReadCourse | SelectiveReader:
     if MODEL_FILE in package:
         with reporting_errors(lambda problem: notes.append(about(MODEL_FILE, problem))):
-            return ReadCourse(_read_own_export(package), is_own_export=True)
+            return ReadCourse(_read_own_export(package))
     known = find_formats(package.paths).get("")
     if known and known.advice:
         raise known.refusal()

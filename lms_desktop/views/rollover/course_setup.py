@@ -20,7 +20,11 @@ from lms_desktop.views.widgets.tasks import TaskScope
 def report_copy(messages: Notifier, failures: api.Failures, success: str) -> None:
     """Show what could not be copied, or else the `success` message."""
     if failures:
-        text = ngettext("{n} item could not be copied.", "{n} items could not be copied.", len(failures))
+        text = ngettext(
+            "{n} item could not be copied as planned.",
+            "{n} items could not be copied as planned.",
+            len(failures),
+        )
         reasons = "\n".join(f"{name}: {reason}" for name, reason in failures)
         messages.warning(text.format(n=len(failures)), hint=reasons)
     else:

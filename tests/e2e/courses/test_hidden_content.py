@@ -1,17 +1,25 @@
 """Students get files without notes, comments and hidden parts, unless their teacher includes them."""
 
+import io
+from unittest.mock import AsyncMock, patch
+
 import pytest
 from msgspec.structs import replace
+from pypdf import PdfWriter
+from pypdf.annotations import FreeText, Highlight, Link, Text
+from pypdf.generic import ArrayObject
 
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses import drafts, materials
 from lms_desktop.client.courses.copy import copy_course, preview_copy
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.errors import InvalidFileError
+from lms_desktop.client.files.hidden_content import find_hidden_content
 from lms_desktop.client.import_export.exporter import export_course
 from lms_desktop.client.import_export.importer import CourseImport, ImportOptions
-from lms_desktop.client.plan.bulk_publishing import publish_items
+from lms_desktop.client.plan.bulk_publishing import publish_items, schedule_items
 from lms_desktop.school.courses.materials import Material
 from tests.documents import office_files
 from tests.documents.office_files import SECRET, unzipped
@@ -19,6 +27,8 @@ from tests.e2e.lab import COURSE
 from tests.support.async_tests import async_test
 from tests.support.courses.course_imports import import_new, read, titles
 from tests.support.files.course_exports import MoodleBackup, pack
+
+BOX = (10, 10, 90, 90)
 
 
 def has_secret(data):
@@ -43,6 +53,30 @@ async def students_file(room, title):
 async def original(teacher, course_id, title):
     item = await find(teacher, course_id, f"{title} (original)")
     return await first_file(drafts.get_draft_files(teacher, item.draft))
+
+
+def annotated_pdf(*annotations):
+    writer = PdfWriter()
+    writer.add_blank_page(200, 200)
+    for annotation in annotations:
+        writer.add_annotation(0, annotation)
+    output = io.BytesIO()
+    writer.write(output)
+    return output.getvalue()
+
+
+async def upload_uncleaned(save, room, title, folder):
+    """Store a folder's files as release 0.5.0 did."""
+    files = await drafts.validate_files(sorted(folder.iterdir()))
+    with patch.object(drafts, "find_files_to_clean", AsyncMock(return_value=[])):
+        await save(room.instructor, course=room.course, content=Material(title), files=files)
+
+
+async def stored_file(teacher, course_id, title):
+    item = await find(teacher, course_id, title)
+    if item.draft:
+        return await first_file(drafts.get_draft_files(teacher, item.draft))
+    return await first_file(await courses.open_material(teacher, material=item.record))
 
 
 async def publish_all(teacher, course_id):
@@ -143,3 +177,110 @@ async def test_an_import_cleans_what_it_can_and_keeps_the_rest_for_staff(classro
     assert (await titles(classroom.students[0], classroom.course))[1:] == ["Week 1", "Deck"]
     assert (await titles(teacher, classroom.course))[2:] == ["Deck", "Deck (original)", "Data"]
     assert not has_secret(await students_file(classroom, "Deck"))
+
+
+@async_test
+async def test_a_draft_of_an_earlier_release_is_cleaned_when_it_is_published(classroom, tmp_path):
+    teacher = classroom.instructor
+    folder = pack(tmp_path / "deck", {"deck.pptx": office_files.pptx(), "more/z.txt": "Z"})
+    (folder / "empty").mkdir()
+    for title in ("Now", "Later"):
+        await upload_uncleaned(drafts.save_draft, classroom, title, folder)
+    workbook = pack(tmp_path / "workbook", {"marks.xlsx": office_files.xlsx()})
+    await upload_uncleaned(drafts.save_draft, classroom, "Marks", workbook)
+    plan = await load_plan(teacher, classroom.course)
+    now, later, marks = [item for item in plan.items if item.draft]
+
+    await schedule_items(teacher, plan, [later], await teacher.now_ms() + 86_400_000, lambda *_: None)
+    assert (await find(teacher, classroom.course, "Later")).scheduled_at
+    assert not has_secret(await stored_file(teacher, classroom.course, "Later"))
+
+    ((title, reason),) = (await publish_items(teacher, plan, [now, marks])).failed
+    assert title == "Marks"
+    assert "hidden cells" in reason
+    assert not has_secret(await students_file(classroom, "Now"))
+    assert await original(teacher, classroom.course, "Now") == office_files.pptx()
+    published = await find(teacher, classroom.course, "Now")
+    files = (await courses.get_material(teacher, published.record)).content.files
+    assert [file.name for file in files.files] == ["deck.pptx", "more/z.txt"]
+    assert files.empty_folders == ("empty/",)
+    assert not list(teacher.private_dir.iterdir())
+
+    assert (await publish_items(teacher, plan, [marks])).skipped == [marks]
+    assert not (await publish_items(teacher, plan, [marks], owner=marks)).failed
+    assert await students_file(classroom, "Marks") == (workbook / "marks.xlsx").read_bytes()
+
+
+@async_test
+async def test_copies_of_an_earlier_release_are_cleaned_unless_the_teacher_chose(classroom, tmp_path):
+    teacher = classroom.instructor
+    for title, name, data in (
+        ("Old", "a.pptx", office_files.pptx()),
+        ("Marks", "b.xlsx", office_files.xlsx()),
+    ):
+        await upload_uncleaned(drafts.publish, classroom, title, pack(tmp_path / title, {name: data}))
+    files = await drafts.validate_files(
+        [pack(tmp_path / "chosen", {"c.docx": office_files.docx()}) / "c.docx"]
+    )
+    chosen = {"content": Material("Chosen"), "files": files, "unchanged": {files[0].file.sha256}}
+    await drafts.publish(teacher, course=classroom.course, **chosen)
+
+    plan = await preview_copy(teacher, course=classroom.course, days=364, setup_ms=None)
+    at_once, failures = await copy_course(teacher, plan=plan, content=COURSE)
+    assert [title for title, _reason in failures] == ["Marks"]
+    as_drafts, _failures = await copy_course(teacher, plan=plan.as_drafts(), content=COURSE)
+    await publish_all(teacher, as_drafts)
+    for course_id in (at_once, as_drafts):
+        assert not has_secret(await stored_file(teacher, course_id, "Old"))
+        assert await original(teacher, course_id, "Old") == office_files.pptx()
+        assert has_secret(await stored_file(teacher, course_id, "Chosen"))
+        assert (await load_plan(teacher, course_id)).is_staff_only(await find(teacher, course_id, "Marks"))
+    assert has_secret(await students_file(classroom, "Old"))
+
+    await export_course(teacher, course=classroom.course, path=tmp_path / "out.imscc")
+    imported = await import_new(teacher, tmp_path / "out.imscc")
+    assert not has_secret(await stored_file(teacher, imported, "Old"))
+
+
+@async_test
+async def test_a_post_to_another_course_keeps_only_what_the_teacher_chose(classroom, tmp_path):
+    teacher = classroom.instructor
+    plan = await preview_copy(teacher, course=classroom.course, days=364)
+    other, _failures = await copy_course(teacher, plan=plan, content=COURSE)
+    await upload_uncleaned(
+        drafts.publish, classroom, "Old", pack(tmp_path / "a", {"a.pptx": office_files.pptx()})
+    )
+    files = await drafts.validate_files([pack(tmp_path / "c", {"c.docx": office_files.docx()}) / "c.docx"])
+    chosen = {"content": Material("Chosen"), "files": files, "unchanged": {files[0].file.sha256}}
+    await drafts.publish(teacher, course=classroom.course, **chosen)
+    for title in ("Old", "Chosen"):
+        item = await find(teacher, classroom.course, title)
+        target = PostTarget(other, publish_at=await teacher.now_ms() + 86_400_000)
+        await post_to_course(teacher, course=classroom.course, item=item.plan_id, target=target)
+    assert not has_secret(await stored_file(teacher, other, "Old"))
+    assert has_secret(await stored_file(teacher, other, "Chosen"))
+
+
+@async_test
+async def test_pdf_comments_and_zipped_documents_need_a_choice(tmp_path):
+    commented = annotated_pdf(Text(rect=BOX, text=SECRET))
+    plain = annotated_pdf(
+        Link(rect=BOX, url="https://example.org"),
+        FreeText(rect=BOX, text="Name:"),
+        Highlight(rect=BOX, quad_points=ArrayObject()),
+    )
+    contents = {
+        "commented.pdf": commented,
+        "plain.pdf": plain,
+        "pack.zip": office_files.zipped({"a/marks.xlsx": office_files.xlsx(), "b.pdf": commented}),
+        "old.zip": office_files.zipped({"old.doc": office_files.LEGACY}),
+        "site.zip": office_files.zipped({"a.html": "<p hidden>Menu</p>", "b.pdf": plain, "~$a.doc": "lock"}),
+    }
+    files = await drafts.validate_files(sorted(pack(tmp_path / "files", contents).iterdir()))
+    hidden = await find_hidden_content(files)
+    assert {content.entry.file.name: content.kinds for content in hidden} == {
+        "commented.pdf": ("comments",),
+        "old.zip": (),
+        "pack.zip": ("cells", "comments"),
+    }
+    assert not any(content.is_removable for content in hidden)
