@@ -4,6 +4,7 @@ A mark keeps all its decimal places until it has been scaled, and is then rounde
 """
 
 import re
+from collections.abc import Iterator
 from decimal import ROUND_HALF_UP, Decimal
 from typing import Final, NamedTuple
 
@@ -16,7 +17,8 @@ from lms_desktop.text.folding import fold_text
 
 PERCENT: Final = 100_00
 """What a percentage is out of, in hundredths."""
-_MAX_BRACKETED: Final = 1000_00  # A larger number in brackets is a year, or one of Canvas's IDs.
+MAX_IMPLIED: Final = 1000_00
+"""A larger number that is not clearly a maximum is a year, or one of Canvas's IDs."""
 _MAX_QUOTED_LENGTH: Final = 60
 _MAXIMUM: Final = r"\d{1,7}(?:[.,]\d{1,2}0*)?"
 _UNIT: Final = r"(?:points?|pts?\.?|marks?)"
@@ -42,6 +44,14 @@ _HEADING_ENDS: Final = tuple(
         rf"[-–:,]\s+(?P<out_of>{_MAXIMUM})\s*{_UNIT}",  # Without the dash, "Test 2 marks" states nothing.
         rf"\[Total Pts: (?P<out_of>{_MAXIMUM}) Score\](?: \|\d+)?",  # Blackboard
         r"(?P<percent>[(\[]\s*%\s*[)\]]|(?<![\d\s])\s*%|^%)",  # "Essay 30%" has a weight.
+    )
+)
+_MENTIONS: Final = tuple(
+    re.compile(pattern, re.IGNORECASE)
+    for pattern in (
+        rf"\b(?:out of|{_MAX_WORDS}|(?:full|total) {_UNIT}) ?[-–:=]? ?(?P<out_of>{_MAXIMUM})(?!\d)",
+        rf"(?:(?<!\d)/|(?<!\d) / )(?P<out_of>{_MAXIMUM})(?![\w/])",  # not "12/05" or "Year 7 / 8"
+        rf"[-–:,(\[] ?(?<!\d,)(?P<out_of>{_MAXIMUM}) ?{_UNIT}(?!\w)",
     )
 )
 _HEADING_UNIT: Final = re.compile(
@@ -141,10 +151,18 @@ def split_heading(heading: str) -> tuple[str, int | None]:
         if match := pattern.search(text[-_MAX_QUOTED_LENGTH:]):
             out_of = _stated_maximum(match)
             is_bracketed = match[0].startswith(("(", "["))
-            if out_of == 0 or (is_bracketed and (out_of or 0) > _MAX_BRACKETED):
+            if out_of == 0 or (is_bracketed and (out_of or 0) > MAX_IMPLIED):
                 break
             return text.removesuffix(match[0]).rstrip(" /-–:,"), out_of
     return title, None
+
+
+def find_mentioned_maximums(text: str) -> Iterator[int]:
+    """Yield the maximums anywhere in a title or note, such as "All marks are out of 20.", in hundredths."""
+    text = plain_digits(text).translate(_FULLWIDTH)
+    for pattern in _MENTIONS:
+        maximums = map(_stated_maximum, pattern.finditer(text))
+        yield from (out_of for out_of in maximums if out_of and out_of <= MAX_IMPLIED)
 
 
 def is_maximum_label(text: str) -> bool:

@@ -39,10 +39,10 @@ MAX_ROWS: Final = 20_000  # per sheet
 MAX_COLUMNS: Final = 200
 """Of the later columns, one cell per row is kept, so that an import can refuse the sheet."""
 _COLUMN_FORMULA: Final = re.compile(r"[(,;](?P<column>[A-Z]{1,3})\d+:(?P=column)(?P<last>\d+)[,;)]")
-_SHOWN_MAXIMUM: Final = re.compile(
-    r'(?:General|[0#.,]+) ?" ?/ ?(?P<text>[1-9]\d*) ?"|[?#0]+/(?P<denominator>[1-9]\d*)'
-)
-"""Number formats that display a mark with its maximum, such as `0.0"/20"` and `??/20`."""
+_SCALE: Final = r"(?P<scale>%|(?:/|out of) ?[1-9]\d*)"
+_SHOWN_MAXIMUM: Final = re.compile(rf'(?:General|[0#.,]+) ?" ?{_SCALE} ?"|[?#0]+/(?P<denominator>[1-9]\d*)')
+"""Number formats that display a mark with its maximum, such as `0.0"/20"`, `0"%"` and `??/20`."""
+_SHOWN_MARK: Final = re.compile(rf"(?P<number>\d+(?:[.,]\d+)?)\s?{_SCALE}")
 
 _Cell = tuple[int, int, str]
 """A 1-based line, a zero-based column and the text."""
@@ -187,13 +187,17 @@ def _cell_text(value: Any, number_format: str) -> str:
     if is_percentage(number_format):
         return f"{value * 100:.15g}%"  # 85% must not become 0.85 points.
     if shown := _SHOWN_MAXIMUM.fullmatch(re.sub(r"\\(.)", r'"\1"', number_format).replace('""', "")):
-        if shown["text"]:
-            return f"{value:.15g}/{shown['text']}"
+        if shown["scale"]:
+            return _with_scale(value, shown["scale"])
         return f"{value * int(shown['denominator']):.15g}/{shown['denominator']}"  # 15/20 is stored as 0.75.
     if value == int(value):
         width = len(number_format) if re.fullmatch("0+", number_format) else 0
         return str(int(value)).zfill(width)
     return f"{value:.15g}"  # Excel's precision, which hides binary rounding errors
+
+
+def _with_scale(value: float, scale: str) -> str:
+    return f"{value:.15g}{scale.replace('out of', '/').replace(' ', '')}"
 
 
 def is_percentage(number_format: str) -> bool:
@@ -303,13 +307,26 @@ def _ods_text(cell: Element, shown: str) -> str:
         case "percentage":
             return _cell_text(float(attribute(cell, "value")), "%")
         case "float":
-            has_leading_zeros = shown.isdecimal() and shown.startswith("0")
-            return _cell_text(float(attribute(cell, "value")), "0" * len(shown) if has_leading_zeros else "")
+            return _ods_number(float(attribute(cell, "value")), shown)
         case "date":
             return _cell_text(attribute(cell, "date-value").replace("T", " "), "")
         case "boolean":
             return attribute(cell, "boolean-value").upper()
     return shown or attribute(cell, "string-value")
+
+
+def _ods_number(value: float, shown: str) -> str:
+    if mark := _SHOWN_MARK.fullmatch(shown.strip()):
+        number = float(mark["number"].replace(",", "."))
+        maximum = mark["scale"].removeprefix("/").strip()
+        # A fraction format displays half a point as 1/2, which is no mark out of 2.
+        is_fraction = (
+            value != 0 and maximum.isdecimal() and abs(number / int(maximum) - value) < abs(number - value)
+        )
+        if not is_fraction:
+            return _with_scale(value, mark["scale"])
+    has_leading_zeros = shown.isdecimal() and shown.startswith("0")
+    return _cell_text(value, "0" * len(shown) if has_leading_zeros else "")
 
 
 def _merge(line: int, column: int, height: int, width: int) -> list[MergedRange]:

@@ -247,6 +247,17 @@ def test_a_highest_mark_or_a_boy_named_max_is_not_the_maximum(text: str) -> None
     assert [edit.mark.points for edit in plan(text).edits if edit.is_change] == [800, 400]
 
 
+@pytest.mark.parametrize("cells", ["|/5", "|out of 5", "|/|5"])
+def test_a_maximum_can_be_in_the_next_cells(cells: str) -> None:
+    headings = "Name|Oral" + "|" * cells.count("|")
+    assert readings(f"{headings}\nMia Larsen|4{cells}") == ["Oral: 4 / 5 → 8 / 10"]
+
+
+@pytest.mark.parametrize("title", ["Year 7 / 8, 12/05/2027", "Test 2 marks, 7A/7B", "Year|2027", "Term|2"])
+def test_other_numbers_in_a_title_are_not_asked_about(title: str) -> None:
+    assert readings(f"{title}\nName|Oral\nMia Larsen|4") == ["Oral: 4 / 10"]
+
+
 def test_a_column_of_maximums_belongs_to_the_marks_before_it() -> None:
     assert readings("Name|Oral|Out of|Essay|Out of\nMia Larsen|4|5|8|40") == [
         "Oral: 4 / 5 → 8 / 10",
@@ -264,6 +275,14 @@ def test_a_column_of_maximums_belongs_to_the_marks_before_it() -> None:
         "Class 7A|Max marks: 5\nName|Oral\nMia Larsen|4",
         "Total marks|5\nName|Sex|Oral\nMia Larsen|F|4",
         "Oral test (out of 5)\nName|Oral\nMia Larsen|4",
+        "All marks are out of 5.\nName|Oral\nMia Larsen|4",
+        "Oral test (5 marks) - class 7A\nName|Oral\nMia Larsen|4",
+        "Notes /5 - 5e B\nName|Oral\nMia Larsen|4",
+        "Full marks = 5\nName|Oral\nMia Larsen|4",
+        "Max. Marks - 5\nName|Oral\nMia Larsen|4",
+        "|5\nName|Oral\nMia Larsen|4",
+        "Name|Oral\nMia Larsen|4\nMarks are out of 5",
+        "/5\nMia Larsen|4",
         "Nom|Oral\nBarème|5\nMia Larsen|4\nYusuf Demir|5\nA|1\nB|2",
     ],
 )

@@ -73,7 +73,7 @@ def test_only_headings_are_repeated_across_merged_columns(tmp_path: Path) -> Non
     ("value", "number_format", "text"),
     [
         (0.85, "0%", "85%"),
-        (85, '0"%"', "85"),
+        (85, '0"%"', "85%"),
         (7.300000000000001, "General", "7.3"),
         (7, "d-mmm", "1900-01-07"),
     ],
@@ -154,6 +154,25 @@ def test_a_number_format_that_shows_a_maximum_keeps_it() -> None:
         book.active.cell(1, column, value).number_format = number_format
     book.save(data := io.BytesIO())
     assert read_sheets("marks.xlsx", data.getvalue())[0].cells == ((1, [*["15/20"] * 4, "7.5"]),)
+
+
+def test_a_number_format_that_only_adds_a_percent_sign_or_words_keeps_them() -> None:
+    book = openpyxl.Workbook()
+    for column, number_format in enumerate(('0"%"', r"0.0\%", '0" out of 20"'), 1):
+        book.active.cell(1, column, 15).number_format = number_format
+    book.save(data := io.BytesIO())
+    assert read_sheets("marks.xlsx", data.getvalue())[0].cells == ((1, ["15%", "15%", "15/20"]),)
+
+
+def test_an_opendocument_cell_keeps_the_maximum_that_it_shows() -> None:
+    shown = {"16,7 / 20": 16.666, "0/20": 0, "85%": 85, "1/2": 0.5}
+    cells = "".join(
+        f'<table:table-cell office:value-type="float" office:value="{value}"><text:p>{text}</text:p>'
+        "</table:table-cell>"
+        for text, value in shown.items()
+    )
+    data = odf("spreadsheet", f"<table:table><table:table-row>{cells}</table:table-row></table:table>")
+    assert read_sheets("marks.ods", data)[0].cells == ((1, ["16.666/20", "0/20", "85%", "0.5"]),)
 
 
 def test_a_formula_that_was_never_calculated_is_reported(tmp_path: Path) -> None:

@@ -12,9 +12,11 @@ from typing import Final
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.marks import (
+    MAX_IMPLIED,
     PERCENT,
     find_mark,
     find_maximum,
+    find_mentioned_maximums,
     is_maximum_label,
     may_mean_highest,
     read_mark,
@@ -140,6 +142,8 @@ def _maximum_rows(sheet: Sheet) -> list[NumberedRow]:
 
 def _row_maximums(sheet: Sheet, column: int) -> dict[int, int]:
     """Return each line's maximum. A column of maximums belongs to the nearest marks before it, if any."""
+    if beside := _maximums_beside(sheet, column):
+        return beside
     roles = sheet.roles or {}
     labelled = [index for index, heading in enumerate(sheet.headings) if is_maximum_label(heading)]
     if len(labelled) > 1 and column + 1 in labelled:  # "Oral, Out of, Essay, Out of"
@@ -149,6 +153,16 @@ def _row_maximums(sheet: Sheet, column: int) -> dict[int, int]:
     earlier = (index for index in reversed(range(min(columns, default=0))) if index not in not_marks)
     owners = (index for index in earlier if index == column or any(map(find_mark, sheet.values(index))))
     return _read_maximums(sheet, columns) if next(owners, column) == column else {}
+
+
+def _maximums_beside(sheet: Sheet, column: int) -> dict[int, int]:
+    """Return the maximums of marks that are written across cells, as "18 | /20" or "18 | / | 20"."""
+    following = set(sheet.values(column + 1))
+    if following == {"/"}:
+        return _read_maximums(sheet, [column + 2])
+    if all(find_maximum(text) and not find_mark(text) for text in following):
+        return _read_maximums(sheet, [column + 1])
+    return {}
 
 
 def _read_maximums(sheet: Sheet, columns: Sequence[int]) -> dict[int, int]:
@@ -162,10 +176,24 @@ def _title_hints(cells: Sequence[str]) -> Iterator[int]:
         out_of = split_heading(cell)[1]
         if out_of and not re.search(r"\(\d+\)$", cell):  # "Class 7A (28)" counts students.
             yield out_of
+        yield from find_mentioned_maximums(cell)
     parts = [part.strip() for cell in cells for part in cell.split(":") if part.strip()]
     for label, value in pairwise(parts):
         if (is_maximum_label(label) or _POINTS_LABEL.fullmatch(label)) and (out_of := find_maximum(value)):
             yield out_of
+
+
+def _hints_around_table(sheet: Sheet, column: int, highest: int) -> Iterator[int]:
+    """Yield what titles and notes suggest. `highest` is the column's highest mark."""
+    for _line, cells in sheet.above:
+        if not (is_maximum_row(cells) and join_cells(cells, [column])):
+            yield from _title_hints(cells)
+        over_heading = find_maximum(join_cells(cells, [column]))
+        if over_heading and highest <= over_heading <= MAX_IMPLIED:  # Its label can be in any language.
+            yield over_heading
+    for _line, cells in sheet.rows:
+        if sum(map(bool, cells)) == 1 and not find_mark(_label(cells)):
+            yield from find_mentioned_maximums(_label(cells))
 
 
 def _hints(sheet: Sheet, column: int) -> Iterator[int]:
@@ -176,9 +204,7 @@ def _hints(sheet: Sheet, column: int) -> Iterator[int]:
         out_of = find_maximum(join_cells(cells, [column]))
         if out_of and (out_of != highest or " " in _label(cells)):  # "Max marks" is rarely a statistic.
             yield out_of
-    for _line, cells in sheet.above:
-        if not (is_maximum_row(cells) and join_cells(cells, [column])):
-            yield from _title_hints(cells)
+    yield from _hints_around_table(sheet, column, highest)
     for _line, cells in sheet.rows[:-1][:MAX_HEADING_ROWS]:  # A total in the last row adds up the marks.
         out_of = find_maximum(join_cells(cells, [column]))
         if out_of and _POINTS_LABEL.fullmatch(_label(cells)):
