@@ -27,6 +27,7 @@ from lms_desktop.tutor.retrieval.text_analysis import content_words, detect_lang
 
 _NUMBER: Final = re.compile(r"\d+(?:[.,]\d+)*")
 _SEPARATOR: Final = re.compile(r"[.,]")
+_TRAILING_ZEROS: Final = re.compile(r"[.,]00?\Z|(?<=[.,]\d)0\Z")  # three digits may be thousands
 _YEAR: Final = re.compile(r"1\d{3}|20\d\d")
 _MAX_HEADING_CHARS: Final = 20  # before a task's own number, as in "Exercise no. 2"
 _WINDOW_SENTENCES: Final = 3  # a restatement may be spread over this many
@@ -220,8 +221,8 @@ def _ends_with_result(problem: _Problem, passage: Passage) -> bool:
 
 
 def _numbers(text: str) -> list[str]:
-    """Return the numbers in order. Separators are dropped, so that 2.5 equals 2,5."""
-    return [_SEPARATOR.sub("", number) for number in _NUMBER.findall(text)]
+    """Return the numbers in order. Separators and trailing zeros are dropped, so that 2.50 equals 2,5."""
+    return [_SEPARATOR.sub("", _TRAILING_ZEROS.sub("", number)) for number in _NUMBER.findall(text)]
 
 
 def _has_run(numbers: Sequence[str], wanted: Sequence[str]) -> bool:

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 
@@ -38,6 +39,7 @@ FILES = {
     "Answers.md": "Problem 7. A train travels 240 km in 4 hours, so its average speed is 240 / 4 = 60 km/h.",
     "Key.md": "The results of the third sheet are below.\n\n400 / 80 = 5 m/s",
     "Friction.md": f"{ROPE} Friction turns your kinetic energy into heat.",
+    "Heat.md": "Friction acts between surfaces that slide over each other. It makes brakes warm.",
     "History.md": "Between 1914 and 1918, the speed of trains fell, because coal was scarce.",
 }
 SOLUTIONS = ("15 km/h", "60 km/h", "5 m/s", "into heat")
@@ -117,6 +119,44 @@ def test_on_the_assignment_page_the_model_sees_only_a_passage(lesson: Lesson, me
     lesson.say(message, RULE, assignment=HOMEWORK_ID)
     for prompt in lesson.model.prompts:
         assert not any(words in prompt for words in (message, "what is average speed", "runner", "5 kg"))
+
+
+@pytest.mark.parametrize("message", ["is it because of friction?", "so friction makes it hot, right"])
+def test_a_follow_up_to_a_pasted_task_is_not_judged(lesson: Lesson, message: str) -> None:
+    lesson.say(ROPE, "")
+    lesson.say(message, "Yes. It makes brakes warm.")
+    assert len(lesson.model.prompts) == 1
+    assert message not in lesson.model.prompts[0]
+    assert ROPE not in lesson.model.prompts[0]
+
+
+@pytest.mark.parametrize("turn", [(ROPE, ""), ("help with number two", f"2. {TRAIN}")])
+def test_the_model_reads_no_task_in_earlier_turns(lesson: Lesson, turn: tuple[str, str]) -> None:
+    history = (turn, ("what does friction act between", "Surfaces."))
+    lesson.say("and does it warm them?", "It makes brakes warm.", history=history)
+    (prompt,) = lesson.model.prompts
+    assert "Surfaces." in prompt
+    assert ROPE not in prompt
+    assert TRAIN not in prompt
+
+
+def test_the_model_reads_no_task_in_a_course_without_materials(tmp_path: Path, search_models: None) -> None:
+    (tmp_path / "assignment.md").write_text(FILES["assignment.md"], "utf-8")
+    course = load_trial_course(tmp_path)
+    with scripted_model() as model:
+        path = model.activate(tmp_path / "tutor", holds_conversations=False)
+        with closing(Trial(course, tmp_path, path)) as trial:
+            trial.build_index(lambda _done, _total: None)
+            result = Lesson(trial, model).say("which ball lands first in a vacuum", "Both.")
+    assert result.quotes
+    assert not model.prompts
+
+
+@pytest.mark.parametrize("message", ["240.0 km in 4.0 hours", "240,00 km in 4 hours"])
+def test_trailing_zeros_do_not_hide_a_task_s_numbers(message: str) -> None:
+    task = find_task_with_numbers(message, parse_tasks(chunk_page(1, 1, TASKS)))
+    assert task is not None
+    assert task.number == 2
 
 
 @pytest.mark.parametrize(

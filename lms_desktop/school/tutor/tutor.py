@@ -444,13 +444,14 @@ def current_assignments(db: Database, course: int, now: int) -> list[int]:
 def past_assignments(db: Database, course: int, assignment: int, now: int) -> list[int]:
     """Return the IDs of a course's assignments that are closed or past their due date at `now` (Unix ms).
 
-    A student who asks on the page of `assignment` may have an extension or be late, so that one counts only
-    once it has closed.
+    A student who asks on the page of `assignment` may be late, so that one counts only once it has closed.
+    Extensions are encrypted, so an assignment with any override never counts, as in `embargoed_solutions`.
     """
     sql = """
         SELECT a.assignment FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
         WHERE a.course = :course AND NOT a.archived AND (a.closed OR r.closes / 60000 < :now / 60000
-            OR (r.due / 60000 < :now / 60000 AND a.assignment != :assignment))"""
+            OR (r.due / 60000 < :now / 60000 AND a.assignment != :assignment))
+            AND NOT EXISTS (SELECT 1 FROM school_overrides o WHERE o.assignment = a.assignment)"""
     cursor = db.execute(sql, {"course": course, "assignment": assignment, "now": now})
     return [past for (past,) in cursor]
 

@@ -19,7 +19,13 @@ from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
 from lms_desktop.tutor.checking.requests import shows_work
 from lms_desktop.tutor.ingest.chunking import split_sentences
 from lms_desktop.tutor.llm.grounding import GroundingChecker, SolutionGuard
-from lms_desktop.tutor.llm.prompts import REWORDINGS, AnswerPlan, select_evidence
+from lms_desktop.tutor.llm.prompts import (
+    MAX_HISTORY_CHARS,
+    MAX_HISTORY_TURNS,
+    REWORDINGS,
+    AnswerPlan,
+    select_evidence,
+)
 from lms_desktop.tutor.relevance.classifier import (
     classify_questions,
 )
@@ -31,6 +37,7 @@ from lms_desktop.tutor.retrieval.search import (
     select_quotes,
     source_sentence_vectors,
 )
+from lms_desktop.tutor.retrieval.text_analysis import refers_back
 from lms_desktop.tutor.routing import TASK_REASONS, RoutedQuestion
 from lms_desktop.tutor.study.help import StudyAnswer, StudyHelp
 from lms_desktop.tutor.study.topic import find_topic_message
@@ -150,6 +157,8 @@ def plan_answer(
     if not sources or reason in HINT_LEVELS or (routed.rephrasings and not _can_reword(routed)):
         return None
     if not is_about_task(request, course, routed):
+        if _open_assignments(request, course).intersection(source.document for source in sources):
+            return None  # no material matches, and the model would solve the tasks
         topic = routed.classification.query if routed.rephrasings else ""
         return AnswerPlan(reason, routed.rephrasings, topic)
     plan = AnswerPlan(reason, routed.rephrasings, explains_passage=True)
@@ -186,15 +195,17 @@ def redact_for_model(
 ) -> AuthorisedQuestion:
     """Return the part of a request that a language model may read.
 
-    Small models call wrong work correct, so attachments and earlier turns that contain work are removed. A
-    program that comes with its error message is kept, because the model needs it to explain the error.
+    Small models call wrong work correct, so attachments and earlier turns that contain work are removed. So
+    are turns that contain an open task. A program that comes with its error message is kept, because the
+    model needs it to explain the error.
     """
     if plan.explains_passage:
         return replace(request, text="", history=(), attached_text="")
     history = tuple(
         (question, answer)
-        for question, answer in request.history
+        for question, answer in request.history[-MAX_HISTORY_TURNS:]
         if not shows_work(question, course.classifier)
+        and not _copies_task(request, course, (question, answer[:MAX_HISTORY_CHARS]))
     )
     has_failed = request.study is None and find_traceback(request.text, request.attached_text) is not None
     return replace(request, history=history, attached_text=request.attached_text if has_failed else "")
@@ -217,15 +228,36 @@ def is_about_task(request: AuthorisedQuestion, course: IndexedCourse, routed: Ro
     """Return whether a message may be about open homework.
 
     Every message on an open assignment's page counts, because "so the heavy ball lands first?" cannot be told
-    from an ordinary question. Elsewhere, one counts if it asks for a solution or copies a task.
+    from an ordinary question. Elsewhere, one counts if it asks for a solution, copies a task, or follows up
+    on a message that copies one.
     """
     if _is_on_open_assignment(request) or routed.asks_for_solution:
         return True
-    question = routed.classification.query if routed.rephrasings else request.text
-    sentences = [question[start:end] for start, end in split_sentences(question)]
-    question_vectors = course.classifier.encoder.encode(sentences)  # the query adapter would hide a copy
-    cosines = _protected_vectors(request, course) @ question_vectors.T
-    return float(cosines.max(initial=0.0)) >= PASTED_TASK_THRESHOLD
+    if routed.rephrasings:
+        return _copies_task(request, course, [routed.classification.query])
+    messages = [request.text]
+    if routed.classification.decision.reason == RelevanceReason.FOLLOW_UP or refers_back(request.text):
+        for question, _answer in reversed(request.history):
+            messages.append(question)
+            if not refers_back(question):
+                break
+    return _copies_task(request, course, messages)
+
+
+def _copies_task(request: AuthorisedQuestion, course: IndexedCourse, texts: Sequence[str]) -> bool:
+    """Return whether a text has an open task's numbers, or a sentence of one or of an unreleased solution."""
+    protected = _protected_vectors(request, course)
+    sentences = [text[start:end] for text in texts for start, end in split_sentences(text)]
+    if not (len(protected) and sentences):
+        return False
+    if any(course.router.find_open_task(replace(request, text=text), "") for text in texts):
+        return True
+    vectors = course.classifier.encoder.encode(sentences)  # the query adapter would hide a copy
+    return float((protected @ vectors.T).max()) >= PASTED_TASK_THRESHOLD
+
+
+def _open_assignments(request: AuthorisedQuestion, course: IndexedCourse) -> set[int]:
+    return {*course.tasks}.difference(request.past_assignments)
 
 
 def _is_on_open_assignment(request: AuthorisedQuestion) -> bool:
@@ -235,7 +267,7 @@ def _is_on_open_assignment(request: AuthorisedQuestion) -> bool:
 def _protected_vectors(request: AuthorisedQuestion, course: IndexedCourse) -> FloatArray:
     """Return the L2-normalised embeddings of the sentences of open assignments and unreleased solutions."""
     index = course.index
-    protected = {*course.tasks}.difference(request.past_assignments).union(request.solutions)
+    protected = _open_assignments(request, course).union(request.solutions)
     is_protected = np.array([passage.document in protected for passage in index.passages], bool)
     vectors = index.sentence_vectors[is_protected[index.sentence_rows]]
     normalised: FloatArray = vectors / np.linalg.norm(vectors, axis=1, keepdims=True)

@@ -412,7 +412,7 @@ def _describe_solutions(course: IndexedCourse, contents: IndexCourse) -> tuple[t
         else:
             note = translatable("This page may solve {task}.", task=subject)
         notes.setdefault(passage.document, {})[note] = None
-    ending = translatable("The tutor does not quote such a passage until the assignment is due.")
+    ending = translatable("The tutor does not quote such a passage while the assignment is open.")
     return tuple(
         (document, join_texts(*list(own)[:MAX_NOTED_SOLUTIONS], ending)) for document, own in notes.items()
     )

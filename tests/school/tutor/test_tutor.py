@@ -166,6 +166,23 @@ def test_solutions_are_withheld_until_the_closing_date(classroom: Classroom) -> 
     assert not tutor.embargoed_solutions(world.db, classroom.course, closed_from)
 
 
+def test_homework_stays_open_while_someone_may_have_an_extension(classroom: Classroom) -> None:
+    world = classroom.world
+    content = Assignment("Essay", "", None, NOW, "UTC", 1_000, closes=NOW + DAY)
+    essay = world.accept(classroom.instructor, AssignmentPublish(classroom.course, content))
+
+    def is_past(page: int, now: int) -> bool:
+        return essay in tutor.past_assignments(world.db, classroom.course, page, now)
+
+    assert not is_past(0, NOW)
+    assert is_past(0, NOW + HOUR)
+    assert not is_past(essay, NOW + HOUR), "late work is still accepted"
+    assert is_past(essay, NOW + 2 * DAY)
+    world.accept(classroom.instructor, make_override(essay, classroom.ann, NOW + 7 * DAY))
+    assert not is_past(0, NOW + HOUR)
+    assert not is_past(essay, NOW + 2 * DAY)
+
+
 def test_solutions_of_another_courses_assignment_stay_closed(classroom: Classroom) -> None:
     world, instructor = classroom.world, classroom.instructor
     other = world.add_assignment(
