@@ -14,6 +14,8 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
+from msgspec import structs
+
 from lms_desktop import wire
 from lms_desktop.errors import Text, translatable
 from lms_desktop.node.errors import PeerError
@@ -36,6 +38,7 @@ from lms_desktop.protocol.tutor import (
     TextDelta,
     WorkerBusy,
     WorkerCommand,
+    is_withheld,
 )
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.trust.tutor_messages import (
@@ -56,6 +59,8 @@ MAX_QUESTIONS_PER_STUDENT = 3
 MAX_OPEN_QUESTIONS = 160
 MAX_QUARANTINED = 256
 MAX_REBALANCED_IDS = 256
+WITHHOLDING_RULES_VERSION = 3
+"""Before this version, a student's app may be 0.5.0, which shows text that no source supports."""
 
 
 @dataclass(slots=True)
@@ -393,6 +398,9 @@ class QuestionDispatcher:
         sources = question.sources
         if relevance.verdict is not AnswerStatus.ANSWERED:
             sources = () if relevance.nearest is None else (relevance.nearest,)
+        version = self._authoriser.rules_version
+        if version < WITHHOLDING_RULES_VERSION and is_withheld(done.engine, done.text, done.unsupported):
+            done = structs.replace(done, text="", unsupported=())
         try:
             answer = TutorAnswer(
                 machine=self._machine,
@@ -411,7 +419,7 @@ class QuestionDispatcher:
                 missing_words=done.missing_words,
                 turn=self._sign_turn(request, done.turn),
             )
-            answer = wire.at_version(answer, self._authoriser.rules_version).sign(self._cluster_id, self._key)
+            answer = wire.at_version(answer, version).sign(self._cluster_id, self._key)
         except (wire.WireError, ValueError):
             message = translatable("The answer is too long. Try asking a narrower question.")
             self._finish(question, AnswerFailed("too_long", message, True))
