@@ -34,6 +34,7 @@ _FULLWIDTH: Final = str.maketrans(
 )  # as Chinese and Japanese keyboards type them
 _FRACTION: Final = re.compile(r"\s?([¼½¾])")
 _DATE: Final = re.compile(r"\d{1,4}([-/.])\d\d?\1\d{2,4}|\d\d?-[^\W\d]{3,4}\.?|[^\W\d]{3}-\d\d")
+_FORMATTED_FRACTION: Final = re.compile(r"\d+/\d+ = [\d.]+")  # as the workbook readers give it
 _THOUSANDS: Final = re.compile(r"[1-9]\d{0,2}[.,]\d{3}")
 _HEADING_ENDS: Final = tuple(
     re.compile(rf"(?:{pattern})\s*$", re.IGNORECASE)
@@ -124,6 +125,11 @@ def read_mark(text: str) -> CellMark:
     if _DATE.fullmatch(quoted):
         hint = _(
             "Spreadsheets turn a mark such as 7/10 into a date. Format the column as text, and retype it."
+        )
+    elif _FORMATTED_FRACTION.fullmatch(quoted):
+        hint = _(
+            "The cell is formatted as a fraction. Format the column as a percentage if 7/10 means 70%, "
+            "or as a number if it means 0.7 points."
         )
     else:
         hint = _("Use a mark such as 7.5, 15/20 or 60%.")

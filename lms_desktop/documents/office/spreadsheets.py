@@ -10,6 +10,7 @@ import io
 import re
 import zipfile
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from fractions import Fraction
 from itertools import groupby
 from typing import IO, Any, Final
 
@@ -42,6 +43,7 @@ _COLUMN_FORMULA: Final = re.compile(r"[(,;](?P<column>[A-Z]{1,3})\d+:(?P=column)
 _SCALE: Final = r"(?P<scale>%|(?:/|out of) ?[1-9]\d*)"
 _SHOWN_MAXIMUM: Final = re.compile(rf'(?:General|[0#.,]+) ?" ?{_SCALE} ?"|[?#0]+/(?P<denominator>[1-9]\d*)')
 """Number formats that display a mark with its maximum, such as `0.0"/20"`, `0"%"` and `??/20`."""
+_FRACTION_FORMAT: Final = re.compile(r"[?#0]/(?:(?P<denominator>[1-9]\d*)|(?P<digits>[?#]+))")
 _SHOWN_MARK: Final = re.compile(rf"(?P<number>\d+(?:[.,]\d+)?)\s?{_SCALE}")
 
 _Cell = tuple[int, int, str]
@@ -190,10 +192,22 @@ def _cell_text(value: Any, number_format: str) -> str:
         if shown["scale"]:
             return _with_scale(value, shown["scale"])
         return f"{value * int(shown['denominator']):.15g}/{shown['denominator']}"  # 15/20 is stored as 0.75.
+    if 0 < value <= 1 and (fraction := _FRACTION_FORMAT.search(_without_literals(number_format))):
+        if fraction["denominator"]:
+            return _fraction_text(value, int(fraction["denominator"]))
+        nearest = Fraction(value).limit_denominator(10 ** len(fraction["digits"]) - 1)
+        return _fraction_text(value, nearest.denominator)
     if value == int(value):
         width = len(number_format) if re.fullmatch("0+", number_format) else 0
         return str(int(value)).zfill(width)
     return f"{value:.15g}"  # Excel's precision, which hides binary rounding errors
+
+
+def _fraction_text(value: float, denominator: int) -> str:
+    """Give both meanings of a displayed 7/10, so that it is imported neither as 70% nor as 0.7 points."""
+    if denominator == 2:  # Half a point is no mark out of 2.
+        return f"{value:.15g}"
+    return f"{round(value * denominator)}/{denominator} = {value:.15g}"
 
 
 def _with_scale(value: float, scale: str) -> str:
@@ -201,7 +215,11 @@ def _with_scale(value: float, scale: str) -> str:
 
 
 def is_percentage(number_format: str) -> bool:
-    return "%" in re.sub(r'"[^"]*"|[\\_*].', "", number_format)
+    return "%" in _without_literals(number_format)
+
+
+def _without_literals(number_format: str) -> str:
+    return re.sub(r'"[^"]*"|[\\_*].', "", number_format)
 
 
 def read_xls(data: bytes) -> list[Worksheet]:
@@ -319,12 +337,10 @@ def _ods_number(value: float, shown: str) -> str:
     if mark := _SHOWN_MARK.fullmatch(shown.strip()):
         number = float(mark["number"].replace(",", "."))
         maximum = mark["scale"].removeprefix("/").strip()
-        # A fraction format displays half a point as 1/2, which is no mark out of 2.
         is_fraction = (
             value != 0 and maximum.isdecimal() and abs(number / int(maximum) - value) < abs(number - value)
         )
-        if not is_fraction:
-            return _with_scale(value, mark["scale"])
+        return _fraction_text(value, int(maximum)) if is_fraction else _with_scale(value, mark["scale"])
     has_leading_zeros = shown.isdecimal() and shown.startswith("0")
     return _cell_text(value, "0" * len(shown) if has_leading_zeros else "")
 

@@ -7,7 +7,9 @@ from pathlib import Path
 import openpyxl
 import pytest
 
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.csv_export import encode_csv
+from lms_desktop.client.grading.marks import read_mark
 from lms_desktop.client.people.roster.columns import suggest_mapping
 from lms_desktop.client.people.roster.files import read_tables
 from lms_desktop.client.people.roster.rows import read_entries
@@ -156,6 +158,26 @@ def test_a_number_format_that_shows_a_maximum_keeps_it() -> None:
     assert read_sheets("marks.xlsx", data.getvalue())[0].cells == ((1, [*["15/20"] * 4, "7.5"]),)
 
 
+def test_a_fraction_that_may_be_a_mark_out_of_its_denominator_is_refused() -> None:
+    cells = [
+        ("# ?/10", 0.7, "7/10 = 0.7"),
+        (r"#\ ??/20", 1, "20/20 = 1"),
+        ('#" "??/??', 0.75, "3/4 = 0.75"),
+        ("# ?/10", 7.5, "7.5"),
+        ("# ?/10", 0, "0"),
+        ("# ?/2", 0.5, "0.5"),
+    ]
+    book = openpyxl.Workbook()
+    for row, (number_format, value, _text) in enumerate(cells, 1):
+        book.active.cell(row, 1, value).number_format = number_format
+    book.save(data := io.BytesIO())
+    texts = read_sheets("marks.xlsx", data.getvalue())[0].values(0)
+    assert texts == [text for _format, _value, text in cells]
+    with pytest.raises(InvalidInputError) as refusal:
+        read_mark(texts[0])
+    assert "formatted as a fraction" in refusal.value.hint
+
+
 def test_a_number_format_that_only_adds_a_percent_sign_or_words_keeps_them() -> None:
     book = openpyxl.Workbook()
     for column, number_format in enumerate(('0"%"', r"0.0\%", '0" out of 20"'), 1):
@@ -165,14 +187,15 @@ def test_a_number_format_that_only_adds_a_percent_sign_or_words_keeps_them() -> 
 
 
 def test_an_opendocument_cell_keeps_the_maximum_that_it_shows() -> None:
-    shown = {"16,7 / 20": 16.666, "0/20": 0, "85%": 85, "1/2": 0.5}
+    shown = {"16,7 / 20": 16.666, "0/20": 0, "85%": 85, "1/2": 0.5, "7/10": 0.7}
     cells = "".join(
         f'<table:table-cell office:value-type="float" office:value="{value}"><text:p>{text}</text:p>'
         "</table:table-cell>"
         for text, value in shown.items()
     )
     data = odf("spreadsheet", f"<table:table><table:table-row>{cells}</table:table-row></table:table>")
-    assert read_sheets("marks.ods", data)[0].cells == ((1, ["16.666/20", "0/20", "85%", "0.5"]),)
+    texts = ["16.666/20", "0/20", "85%", "0.5", "7/10 = 0.7"]
+    assert read_sheets("marks.ods", data)[0].cells == ((1, texts),)
 
 
 def test_a_formula_that_was_never_calculated_is_reported(tmp_path: Path) -> None:
