@@ -241,7 +241,7 @@ async def _record_choices(session: Session, course: int, plan_id: int, files: Se
 
 @asynccontextmanager
 async def _checking_stored_files(
-    session: Session, course: int, plan_id: int, content: Content, source: Draft[Content] | None
+    session: Session, course: int, plan_id: int | None, content: Content, source: Draft[Content] | None
 ) -> AsyncIterator[Reupload | None]:
     """See `check_stored_files`. `source` is the draft that holds the files, or None if they are published."""
     files = get_files(content)
@@ -391,6 +391,27 @@ async def decrypt_files(session: Session, draft: Draft[Content]) -> None:
         await copy_blob(session.link, draft.files.manifest, key.decrypt_chunk, PLAIN_CHUNK_BYTES)
 
 
+async def publish_stored_files(
+    session: Session, course: int, plan_id: int, content: Content, source: Draft[Content] | None
+) -> Content:
+    """Make another item's files ready for a published item, and return `content` with what students get.
+
+    Args:
+        source: The draft that holds the files of `content`. None if they are published.
+
+    Raises:
+        InvalidFileError: A file has hidden content that cannot be left out.
+        CannotDecryptError, NodeRequestError: The files are not available.
+    """
+    async with _checking_stored_files(session, course, None, content, source) as reupload:
+        if reupload is not None:
+            async with without_hidden_content(session, course, plan_id, content.title, *reupload) as cleaned:
+                return _with_files(content, await upload_unencrypted(session, cleaned))
+    if source is not None:
+        await decrypt_files(session, source)
+    return content
+
+
 async def save_draft(  # noqa: PLR0913
     session: Session,
     *,
@@ -452,7 +473,7 @@ async def save_draft(  # noqa: PLR0913
 async def revise_draft(
     session: Session, draft: Draft[Content], content: Content, source: Draft[Content] | None
 ) -> WriteResult:
-    """Replace a draft's content and keep its schedule. Raises like `copy_as_draft`.
+    """Replace a draft's content and keep its schedule. Raises like `publish_stored_files`.
 
     Args:
         source: If `content` has other files, the draft that holds them. None if they are published.
@@ -460,6 +481,18 @@ async def revise_draft(
     course = draft.row.course
     encrypted = draft.payload, draft.files
     if getattr(content, "files", None) != getattr(draft.content, "files", None):
+        if draft.row.scheduled_at is not None:
+            async with _checking_stored_files(session, course, None, content, source) as reupload:
+                if reupload is not None:
+                    return await save_draft(
+                        session,
+                        course=course,
+                        content=content,
+                        files=reupload.files,
+                        publish_at=draft.row.scheduled_at,
+                        draft=draft,
+                        unchanged=reupload.unchanged,
+                    )
         payload, files = await _reencrypt_files(session, course, content, source)
         encrypted = replace(payload, nonce=draft.payload.nonce), files
     return await _send_draft(session, course, content, encrypted, draft.row.scheduled_at, draft.number)

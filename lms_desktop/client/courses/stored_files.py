@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from lms_desktop.client.courses.placement import new_plan_id
 from lms_desktop.client.courses.staff_only import load_included, load_marks, save_included, save_marks
-from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.files.download import copy_for_upload
 from lms_desktop.client.files.hidden_content import (
@@ -43,11 +43,16 @@ class Reupload(NamedTuple):
 
 @asynccontextmanager
 async def check_stored_files(
-    session: Session, course_id: int, plan_id: int, stored: StoredFiles
+    session: Session, course_id: int, plan_id: int | None, stored: StoredFiles
 ) -> AsyncIterator[Reupload | None]:
     """Yield None if students can get an item's files as they are, or else temporary copies to clean.
 
+    Args:
+        plan_id: The item that is being published or scheduled. None if the files are to replace those of an
+            item that already is, which therefore cannot be held back as Staff only.
+
     Raises:
+        InvalidFileError: Hidden content cannot be left out, and `plan_id` is None.
         HiddenContentError: The teacher has to choose, by publishing the item with its own command.
         CannotDecryptError, NodeRequestError, FileWriteError: The files cannot be read.
     """
@@ -72,13 +77,14 @@ async def check_stored_files(
 
 
 async def _find_undecided(
-    session: Session, course_id: int, plan_id: int, stored: StoredFiles
+    session: Session, course_id: int, plan_id: int | None, stored: StoredFiles
 ) -> tuple[FileEntry, ...]:
     suspects = [file for file in stored.files if may_have_hidden_content(file)]
     if not suspects:
         return ()
     hashes = {file.sha256 for file in suspects}
-    if (await load_marks(session, course_id, [plan_id])).get(plan_id) is StaffOnly.HIDDEN_CONTENT:
+    marks = {} if plan_id is None else await load_marks(session, course_id, [plan_id])
+    if StaffOnly.HIDDEN_CONTENT in marks.values():
         # Only the item's own command gets this far, which is the teacher's choice.
         await save_included(session, course_id, hashes)
         return ()
@@ -87,10 +93,13 @@ async def _find_undecided(
 
 
 async def _require_removable(
-    session: Session, course_id: int, plan_id: int, hidden: Sequence[HiddenContent]
+    session: Session, course_id: int, plan_id: int | None, hidden: Sequence[HiddenContent]
 ) -> None:
     for content in hidden:
         if not content.is_removable:
+            if plan_id is None:
+                hint = _("Edit the item in that course, and add the file there.")
+                raise InvalidFileError(content.description, location=content.entry.file.name, hint=hint)
             await save_marks(session, course_id, {plan_id: StaffOnly.HIDDEN_CONTENT})
             raise HiddenContentError(
                 f"{content.entry.file.name}: {content.description}",

@@ -14,6 +14,9 @@ from lms_desktop.client.courses import drafts, materials
 from lms_desktop.client.courses.copy import copy_course, preview_copy
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.coursework.corrections.comparison import Correction
+from lms_desktop.client.coursework.corrections.parts import ItemPart, load_copy_state
+from lms_desktop.client.coursework.corrections.saving import CopyEdit, save_edit
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.files.hidden_content import find_hidden_content
@@ -259,6 +262,41 @@ async def test_a_post_to_another_course_keeps_only_what_the_teacher_chose(classr
         await post_to_course(teacher, course=classroom.course, item=item.plan_id, target=target)
     assert not has_secret(await stored_file(teacher, other, "Old"))
     assert has_secret(await stored_file(teacher, other, "Chosen"))
+
+
+@pytest.mark.parametrize("is_scheduled", [False, True])
+@async_test
+async def test_a_correction_passes_on_only_what_the_teacher_chose(classroom, tmp_path, is_scheduled):
+    teacher = classroom.instructor
+    other = (await courses.create_course(teacher, COURSE)).record_id
+    page = Material("Deck", text="Soon")
+    await drafts.publish(teacher, course=classroom.course, content=page, place=Placement(7))
+    publish_at = await teacher.now_ms() + 86_400_000 if is_scheduled else None
+    target = PostTarget(other, publish_at=publish_at)
+    await post_to_course(teacher, course=classroom.course, item=7, target=target)
+
+    async def correct(name, data, *, is_chosen=False):
+        paths = [pack(tmp_path / name[0], {name: data}) / name]
+        unchanged = {entry.file.sha256 for entry in await drafts.validate_files(paths) if is_chosen}
+        before = await load_copy_state(teacher, classroom.course, 7)
+        edit = {"material": before.item.record, "replaces": before.revision, "content": page}
+        with patch.object(drafts, "find_files_to_clean", AsyncMock(return_value=[])):  # as 0.5.0 did
+            await courses.edit_material(teacher, paths=paths, unchanged=unchanged, **edit)
+        correction = Correction(before, await load_copy_state(teacher, classroom.course, 7), ())
+        copy = await load_copy_state(teacher, other, 7)
+        await save_edit(teacher, CopyEdit(correction, copy, [ItemPart.FILES]))
+
+    await correct("a.pptx", office_files.pptx())
+    assert not has_secret(await stored_file(teacher, other, "Deck"))
+    assert await original(teacher, other, "Deck") == office_files.pptx()
+
+    with pytest.raises(InvalidFileError, match="hidden cells"):
+        await correct("b.xlsx", office_files.xlsx())
+    assert not has_secret(await stored_file(teacher, other, "Deck"))
+
+    await correct("c.docx", office_files.docx(), is_chosen=True)
+    assert has_secret(await stored_file(teacher, other, "Deck"))
+    assert (await find(teacher, other, "Deck")).scheduled_at == publish_at
 
 
 @async_test

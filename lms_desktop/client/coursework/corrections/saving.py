@@ -9,9 +9,10 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.assessment.rubrics import Rubric
-from lms_desktop.client.batch import require_online
+from lms_desktop.client.batch import commit, require_online
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.course import edit_assignment
+from lms_desktop.client.courses.staff_only import copy_included
 from lms_desktop.client.courses.versions import send_edit
 from lms_desktop.client.coursework.corrections.comparison import Correction
 from lms_desktop.client.coursework.corrections.parts import CopyState, ItemPart, PlanContent, load_copy_state
@@ -105,8 +106,8 @@ async def save_edit(session: Session, edit: CopyEdit, *, rescale: bool = True) -
         Sentences about anything that the user should check, or "".
 
     Raises:
-        ClientError: See `check_edit`. A quiz's questions and schedule need a quorum. Earlier parts may have
-            been saved.
+        ClientError: See `check_edit`. A quiz's questions and schedule need a quorum, as does a file whose
+            hidden content is included. Earlier parts may have been saved.
     """
     await check_edit(session, edit)
     copy = edit.copy
@@ -126,15 +127,21 @@ async def save_edit(session: Session, edit: CopyEdit, *, rescale: bool = True) -
 
 async def _save_content(session: Session, edit: CopyEdit, *, rescale: bool) -> None:
     copy = edit.copy
-    content = edit.content
+    content: Any = edit.content
     if content == copy.content:
         return
-    source = edit.correction.after.draft if ItemPart.FILES in edit.parts else None
+    source = edit.correction.after
+    files = drafts.get_files(content)
+    has_new_files = files is not None and files != drafts.get_files(copy.content)
+    if has_new_files:
+        for sent in await copy_included(session, source.course, copy.course, [files]):
+            await commit(session, sent)
     if copy.draft is not None:
-        await drafts.revise_draft(session, copy.draft, content, source)
+        await drafts.revise_draft(session, copy.draft, content, source.draft)
         return
-    if source is not None:
-        await drafts.decrypt_files(session, source)
+    if has_new_files:
+        plan_id = copy.item.plan_id
+        content = await drafts.publish_stored_files(session, copy.course, plan_id, content, source.draft)
     record = copy.item.record
     previous: Any = copy.content
     if isinstance(content, Assignment):
