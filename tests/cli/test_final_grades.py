@@ -11,7 +11,9 @@ from lms_desktop.cli.main import main
 from lms_desktop.client.courses.course import enrol
 from lms_desktop.client.gradebook import editing
 from lms_desktop.client.people import people
+from lms_desktop.client.report_cards.card_settings import save_card_style
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE
+from lms_desktop.school.report_cards.card_style import CardStyle
 from tests.e2e.lab import Classroom
 from tests.support.courses.sections import MOVED_ROSTER, add_sections
 from tests.support.grades import gradebook
@@ -112,6 +114,19 @@ def test_canvas_can_identify_students_by_their_number(shell: Shell) -> None:
     }
     assert "no student number for Mia Larsen" in warnings
     assert "00417" not in str(export(shell, "--format canvas --total"))
+
+
+def test_following_the_warning_adds_the_numbers_of_an_earlier_roster(shell: Shell) -> None:
+    Path("roster.csv").write_text("name,username,student id\nMia Larsen,mia,00417\n", "utf-8")
+    shell.run(IMPORT)
+    rows, warnings = export(shell, "--format canvas --total --student-numbers")
+    assert "00417" not in str(rows)
+    assert "“Print roster IDs as student numbers” in School settings > Report cards" in warnings
+
+    asyncio.run(save_card_style(shell.room.admin, CardStyle(prints_roster_ids=True)))
+    shell.run(IMPORT)
+    rows, _warnings = export(shell, "--format canvas --total --student-numbers")
+    assert {row[0]: row[2] for row in rows[1:]}["Mia Larsen"] == "00417"
 
 
 def test_a_roster_import_names_the_students_whose_group_needs_attention(
