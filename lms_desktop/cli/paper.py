@@ -22,6 +22,7 @@ from lms_desktop.cli.progress import ProgressBar
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.preflight import read_limited
 from lms_desktop.client.files.printouts import write_file
+from lms_desktop.client.quizzes.bank.import_export import read_question_file
 from lms_desktop.documents.paper.printing import (
     CopyToPrint,
     PageSize,
@@ -34,7 +35,7 @@ from lms_desktop.documents.paper.printing import (
 from lms_desktop.documents.paper.scan_file import MAX_SCAN_BYTES, ScanFile
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
-from lms_desktop.import_export.questions.reader import MAX_IMPORT_BYTES, read_questions
+from lms_desktop.import_export.questions.reader import MAX_IMPORT_BYTES
 from lms_desktop.system import filesystem
 from lms_desktop.text.encoding import decode_text
 
@@ -129,7 +130,7 @@ def _print_test(options: argparse.Namespace) -> None:
     )
     data = read_limited(options.questions, MAX_IMPORT_BYTES)
     if not data.startswith(b"%PDF-") and options.questions.suffix.lower() != ".pdf":
-        printed = asyncio.run(print_quiz(title, settings, copies, _read_quiz(data, options, seed)))
+        printed = asyncio.run(print_quiz(title, settings, copies, _read_quiz(options, seed)))
     elif options.answer_sheet:
         raise InvalidInputError(_("An answer sheet needs a question file, not a PDF."))
     else:
@@ -179,9 +180,9 @@ def _names(options: argparse.Namespace) -> list[str]:
     return names + [""] * (count - len(names))
 
 
-def _read_quiz(data: bytes, options: argparse.Namespace, seed: bytes) -> QuizKey:
+def _read_quiz(options: argparse.Namespace, seed: bytes) -> QuizKey:
     items = []
-    for result in read_questions(data):
+    for result in asyncio.run(read_question_file(options.questions, ())):
         if result.item is not None:
             items.append(result.item)
         if result.notes:

@@ -8,6 +8,8 @@ from pypdf import PdfReader
 
 from lms_desktop.assessment.paper.layout import PrintLayout
 from lms_desktop.cli.paper import main
+from lms_desktop.client.quizzes.bank import question_files
+from lms_desktop.system.limited_process import ResourceLimits
 
 GIFT = """
 Which planet is nearest to the Sun? {=Mercury ~Venus ~Mars ~Earth ~Saturn}
@@ -73,6 +75,12 @@ def test_an_unshuffled_question_paper_can_be_printed_again_as_a_pdf(questions: P
     text = texts_in(tmp_path / "b")[2]
     planets = ["Mercury", "Venus", "Mars", "Earth", "Saturn"]
     assert sorted(planets, key=text.index) == planets
+
+
+def test_a_question_file_is_read_within_limits(questions, tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(question_files, "READ_LIMITS", ResourceLimits(seconds=0.01, memory=3 << 30))
+    assert run_print(questions, tmp_path / "out", "--copies", 1) == 2
+    assert "too much time or memory" in capsys.readouterr().err
 
 
 def test_an_earlier_run_is_never_overwritten(
