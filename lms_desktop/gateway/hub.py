@@ -19,14 +19,16 @@ from lms_desktop.gateway.errors import RefusedError, error_reply, require
 from lms_desktop.gateway.limits import MAX_FRAME_BYTES, AddressBuckets, GatewayLimits
 from lms_desktop.gateway.requests import COMMANDS, Bulkhead, StudentRequests, Upstream, redact_status
 from lms_desktop.gateway.security_log import SecurityEvent, SecurityLog
-from lms_desktop.protocol.gateway import PROTOCOLS, Challenge, Refusal, SignIn
-from lms_desktop.protocol.local import ALL_CHANGE_FLAGS, Changed, ItemChanged, StatusChanged
+from lms_desktop.i18n import _
+from lms_desktop.protocol.gateway import PROTOCOLS, Challenge, Refusal, RemoveDevice, SignIn
+from lms_desktop.protocol.local import ALL_CHANGE_FLAGS, Changed, ItemChanged, StatusChanged, Submit
 from lms_desktop.protocol.pairing import ClaimPairing, RecordDeviceUse
 from lms_desktop.protocol.rpc import encode_reply
 from lms_desktop.school.changes import ChangeScope, ChangeSet
-from lms_desktop.school.home_access.devices import get_grant
+from lms_desktop.school.home_access.devices import DeviceRevoke, get_grant
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.trust.devices import DeviceProof
+from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.wire import InvalidDataError, decode, encode
 
@@ -48,6 +50,7 @@ _STUDENT_AREAS: Final = (
     | Changes.GRADES
     | Changes.PROGRESS
     | Changes.DISCUSSIONS
+    | Changes.MESSAGES
     | Changes.TUTOR
     | Changes.SCHOOL
 )
@@ -132,12 +135,16 @@ class Hub:
         call = await receive_call(socket, MAX_HANDSHAKE_BYTES)
         failure = SecurityEvent.FAILED_SIGN_IN
         try:
-            request = decode(SignIn | ClaimPairing, bytes(call.request))
+            request = decode(SignIn | ClaimPairing | RemoveDevice, bytes(call.request))
             await self.admission.refresh()
             require(self.admission.origin, Refusal.DISABLED)
             if isinstance(request, ClaimPairing):
                 failure = SecurityEvent.FAILED_PAIRING
                 await socket.send_bytes(encode_reply(call.number, await self._pair(request, address)))
+                return None
+            if isinstance(request, RemoveDevice):
+                await self._remove(request, address)
+                await socket.send_bytes(encode_reply(call.number, None))
                 return None
             public = self._verify(request, challenge)
             requests = self._admit(self.admission.student_of(public))
@@ -162,6 +169,15 @@ class Hub:
         self.admission.invalidate(Changes.PEOPLE.value)  # The browser may sign in before the event arrives.
         failures.charge(-1)
         return response
+
+    async def _remove(self, request: RemoveDevice, address: str) -> None:
+        """Relay a student's revocation of one of their own devices. The node verifies the signature."""
+        require(self._failed_pairings[address].take(), Refusal.BUSY)
+        envelope = Envelope.parse(request.envelope)
+        require(envelope.kind == DeviceRevoke.KIND and envelope.seq == 0)
+        require(self.admission.student_of(decode(DeviceRevoke, envelope.body).public) == envelope.author)
+        async with self._pairings:
+            await self._upstream.node.call(Submit(request.envelope, None, _("Remove device")))
 
     def _verify(self, request: SignIn, challenge: Challenge) -> bytes:
         proof = DeviceProof.parse(request.proof)

@@ -196,6 +196,7 @@ class StudentRequests:
         register(local.GetCommand, self._get_own_command)
         register(local.GetCommandResult, self._call_as_author)
         register(local.GetReceipt, self._get_receipt)
+        register(local.GetEscrowKey, self._get_escrow_key)
         register(ListValueReplicas, self._call)
         register(ReadValues, self._read_values)
         register(PutValue, self._put_value)
@@ -237,6 +238,10 @@ class StudentRequests:
 
     async def _status(self, request: local.GetStatus) -> local.NodeStatus:
         return redact_status(await self._call(request))
+
+    async def _get_escrow_key(self, request: local.GetEscrowKey) -> bytes:
+        require(request.student == self.student)
+        return await self._call(request)
 
     # --- Queries ---
 

@@ -96,7 +96,7 @@ def content_security_policy(gateway_url: str = "") -> str:
     return (
         "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; img-src 'self' blob:; "
         f"media-src blob:; connect-src {sources}; worker-src 'self'; manifest-src 'self'; base-uri 'none'; "
-        "form-action 'none'"
+        "font-src 'self'; form-action 'none'"
     )
 
 

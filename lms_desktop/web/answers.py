@@ -166,17 +166,25 @@ class BrowserAnswers:
             await answer.autosave.load_local()
         return answer
 
+    async def load_unsynced(self) -> dict[int, str]:
+        """Return by assignment the stored text that the school may not have. It is empty if it was erased."""
+        prefix = f"{await self._owner()}answer/"
+        texts: dict[int, str] = {}
+        for key in await self._storage.names(prefix):
+            raw = await self._storage.read(key) or b""
+            with contextlib.suppress(WireError):
+                local = decode(LocalAnswer, raw, limit=len(raw))
+                if not local.is_synced:
+                    assignment = int(key.removeprefix(prefix).partition("/")[0])
+                    texts[assignment] = texts.get(assignment) or local.answer.text
+        return texts
+
     async def sync_all(self) -> None:
         """Send the school all the text that only this device has, including that of closed tabs."""
         with contextlib.suppress(ClientError):  # Each answer's box shows its own status.
-            prefix = f"{await self._owner()}answer/"
-            for key in await self._storage.names(prefix):
-                raw = await self._storage.read(key) or b""
-                with contextlib.suppress(WireError):
-                    if not decode(LocalAnswer, raw, limit=len(raw)).is_synced:
-                        assignment = int(key.removeprefix(prefix).partition("/")[0])
-                        if not (await self.get(assignment)).is_loaded:
-                            await (await self.open(assignment)).autosave.load()
+            for assignment in await self.load_unsynced():
+                if not (await self.get(assignment)).is_loaded:
+                    await (await self.open(assignment)).autosave.load()
             await asyncio.gather(*(answer.autosave.sync() for answer in self._answers.values()))
 
     async def close(self) -> None:

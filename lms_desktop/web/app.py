@@ -20,18 +20,24 @@ from lms_desktop.client.errors import (
     SignInError,
 )
 from lms_desktop.client.formatting import now_ms, set_cluster_clock_offset
-from lms_desktop.client.home_access.devices import open_device_session, revoke_device
+from lms_desktop.client.home_access.devices import open_device_session
 from lms_desktop.client.home_access.gateway_client import GatewayClient, OpenSocket, is_outage, pair_device
 from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.local_marks import keep_marks_in
 from lms_desktop.i18n import _
 from lms_desktop.protocol.gateway import Refusal
-from lms_desktop.protocol.local import Changed, ItemChanged
+from lms_desktop.protocol.local import Changed, GetEscrowKey, ItemChanged
+from lms_desktop.school.home_access.devices import GrantRow
 from lms_desktop.trust.devices import DeviceKey
+from lms_desktop.trust.primitives import EncryptionKey
 from lms_desktop.web.answers import BrowserAnswers
 from lms_desktop.web.elements import Element
 from lms_desktop.web.file_cache import FileCache, FileListing, WorkStorage
+from lms_desktop.web.locked_work import LockedWork
 from lms_desktop.web.photos import PhotoEditor
-from lms_desktop.web.screen_cache import ScreenCache
+from lms_desktop.web.read_marks import BrowserMarks
+from lms_desktop.web.revocations import list_revocations, prepare_revocation, revocation_key, send_revocation
+from lms_desktop.web.screen_cache import ScreenCache, WorkVersions
 from lms_desktop.web.selections import SelectionStore
 from lms_desktop.web.storage import DeviceStorage
 from lms_desktop.web.uploads import UploadQueue
@@ -50,7 +56,7 @@ log = logging.getLogger(__name__)
 
 
 class PairedDevice(Record):
-    """This browser's secret. `owner` is the prefix of its student's keys in storage, once it is known."""
+    """This browser's secret. `owner` is the prefix of its student's keys in storage, while it is paired."""
 
     secret: Hash
     owner: str = ""
@@ -112,6 +118,7 @@ class App:
         self._open_socket = open_socket
         self._origin = origin
         self._storage = storage
+        self._locked_work = LockedWork(storage)
         self._folder = folder
         self._on_event = on_event
         self._secret = b""
@@ -135,6 +142,7 @@ class App:
             while True:
                 self._wake.clear()
                 await self._refresh()
+                await self._send_revocations()
                 is_pairing = self._pairing_link and self.status.state == "offline"
                 await sleep_unless(self._wake, PAIRING_RETRY_S if is_pairing else REFRESH_INTERVAL_S)
         finally:
@@ -184,7 +192,7 @@ class App:
             raise error
 
     async def forget(self) -> None:
-        """Delete the secret, stored screens and files, and all unsent work. If online, revoke the device."""
+        """Delete the secret, stored screens and files, and all unsent work, and revoke the device."""
         async with self._lock:
             device = await self._read_device()
             self.uploads.stop_sending()
@@ -192,16 +200,40 @@ class App:
             owned = await self._storage.names(device.owner) if device.owner else []
             await self._storage.write(dict.fromkeys([_DEVICE_KEY, *owned]))
             await self._clear_copies()
-            if self._session is not None and self._problem is None:
-                with contextlib.suppress(ClientError):  # the gateway hangs up once this commits
-                    await revoke_device(self._session, DeviceKey(device.secret).public)
+            if self._session is not None:  # The device may have been too full for it until now.
+                await prepare_revocation(self._storage, self._session, DeviceKey(self._secret).public)
             self._pairing_error = None
         await self._refresh()
+        self._wake.set()
 
-    async def store_screen(self, address: str, copy: Element) -> None:
+    async def list_due_revocations(self) -> list[str]:
+        """Return the storage keys of the removals that the school has yet to be told of."""
+        keys = await list_revocations(self._storage)  # first, because another tab may be pairing
+        device = await self._find_device()
+        current = device and revocation_key(DeviceKey(device.secret).public)
+        return [key for key in keys if key != current]
+
+    async def _send_revocations(self) -> None:
+        with contextlib.suppress(ClientError):  # The next refresh tries again.
+            for key in await self.list_due_revocations():
+                await send_revocation(self._storage, self._open_socket, key)
+                self.emit("uploads")
+
+    async def has_locked_work(self) -> bool:
+        """Return whether the device has work from a pairing that has ended. Raises `FileWriteError`."""
+        return await self._locked_work.exists(await self._find_paired_owner())
+
+    async def delete_locked_work(self) -> None:
+        await self._locked_work.delete(await self._find_paired_owner())
+
+    async def _find_paired_owner(self) -> str:
+        device = await self._find_device()
+        return device.owner if device else ""
+
+    async def store_screen(self, address: str, copy: Element, versions: WorkVersions | None = None) -> None:
         """Keep a copy of a screen, unless this tab's student has lost access while it was loading."""
         if await self._has_access():
-            await self.screens.save(address, copy, self._expires_ms - now_ms())
+            await self.screens.save(address, copy, self._expires_ms - now_ms(), versions)
             if not await self._has_access():
                 await self.screens.delete(address)
 
@@ -261,12 +293,20 @@ class App:
         except WireError as error:
             raise _unpaired_error(_("This device can no longer open your account.")) from error
 
+    async def _find_device(self) -> PairedDevice | None:
+        try:
+            return await self._read_device()
+        except SignInError:
+            return None
+
     async def _refresh(self) -> None:
         async with self._lock:
             try:
                 await (self._pair() if self._pairing_link else self._connect())
             except ClientError as error:
-                if _ends_access(error):
+                if _is_unpaired(error):
+                    await self._end_pairing()
+                elif _ends_access(error):
                     await self._clear_copies()
                 self._set_problem(error)
             except Exception:
@@ -287,7 +327,7 @@ class App:
         except ClientError as error:
             if not _is_unpaired(error):
                 raise
-            await self._clear_copies()  # even if the link then fails
+            await self._end_pairing()  # even if the link then fails
         else:
             self._pairing_link = ""
             self._pairing_error = InvalidInputError(
@@ -320,7 +360,8 @@ class App:
             await self._disconnect()
             raise
         device = DeviceKey(stored.secret)
-        if self._link is None or stored.secret != self._secret:
+        is_locked = self._session is not None and not stored.owner  # by another tab
+        if self._link is None or stored.secret != self._secret or is_locked:
             await self._disconnect()
             self._secret, self._link = stored.secret, GatewayClient(self._open_socket, self._origin, device)
             self._link.subscribe(self._on_link_event)
@@ -328,7 +369,7 @@ class App:
         set_cluster_clock_offset(self._link.ahead_ms)
         self._expires_ms = grant.expires
         if self._session is None:
-            self._session = await open_device_session(self._link, device, grant, self._folder)
+            self._session = await self._open_session(self._link, device, grant)
         else:
             await self._session.refresh_settings()
         if not stored.owner:
@@ -336,6 +377,45 @@ class App:
             paired = PairedDevice(stored.secret, _owner_of(self._session))
             await self._storage.write({_DEVICE_KEY: encode(paired)})
         return self._session
+
+    async def _open_session(self, link: GatewayClient, device: DeviceKey, grant: GrantRow) -> Session:
+        session, escrow = await asyncio.gather(
+            open_device_session(link, device, grant, self._folder), link.call(GetEscrowKey(grant.person))
+        )
+        owner = _owner_of(session)
+        keep_marks_in(session, BrowserMarks(self._storage, owner))
+        await self._locked_work.lock_others(owner)
+        await self._locked_work.unlock(owner, session.keys, EncryptionKey(escrow))
+        await prepare_revocation(self._storage, session, device.public)
+        return session
+
+    async def _end_refused_pairing(self, link: GatewayClient, refusal: ClientError) -> None:
+        """Act on a refusal at once. The link reconnects by itself, so no refresh may be running."""
+        async with self._lock:
+            if self._link is link:
+                await self._end_pairing()
+                self._set_problem(refusal)
+
+    async def _end_pairing(self) -> None:
+        """Put all of the student's data out of reach, also for later visits without a connection.
+
+        The secret stays, because a restored backup can make it valid again.
+        """
+        self.uploads.stop_sending()
+        await self._disconnect()
+        await self._clear_copies()
+        with contextlib.suppress(FileWriteError):  # The next refresh tries again.
+            device = await self._find_device()
+            if device is not None and device.secret != self._secret:  # Another tab has just paired.
+                return
+            if device is not None and device.owner:
+                await self._storage.write({revocation_key(DeviceKey(device.secret).public): None})
+                try:
+                    await self._storage.write({_DEVICE_KEY: encode(PairedDevice(device.secret))})
+                except FileWriteError:  # A full device can still delete.
+                    await self._storage.write({_DEVICE_KEY: None})
+            await self._locked_work.lock_others("")
+            self.emit("uploads")
 
     async def _disconnect(self) -> None:
         link = self._link
@@ -348,7 +428,8 @@ class App:
         if session is not None:
             await self.answers.close()
             session.sign_out()
-            self._set_problem(_unpaired_error())
+            if self._problem is None or not _is_unpaired(self._problem):
+                self._set_problem(_unpaired_error())
         if link is not None:
             await link.close()
 
@@ -357,9 +438,14 @@ class App:
             case ConnectionChanged(connected=True) if self._problem is not None:
                 self._wake.set()
             case ConnectionChanged(connected=False) if self._link is not None and not self._pairing_link:
-                if _ends_access(self._link.problem):
+                problem = self._link.problem
+                if problem is not None and _is_unpaired(problem):
+                    self._clearing = asyncio.create_task(self._end_refused_pairing(self._link, problem))
+                    if self._session is None:  # The status follows once her work is locked.
+                        return
+                elif _ends_access(problem):
                     self._clearing = asyncio.create_task(self._clear_copies())
-                self._set_problem(self._link.problem)
+                self._set_problem(problem)
             case ItemChanged():
                 self.uploads.wake()
                 self._announce_change()

@@ -96,6 +96,12 @@ def part(name: str, /, *refresh: str, **args: object) -> Element:
     return h("div.part", part=call(name, **args) | {"refresh": refresh})
 
 
+def lasting(placeholder: Element, key: object) -> Element:
+    """Make a `part` update in place when its arguments change, so that its fields keep the focus."""
+    placeholder.attrs["id"] = f"{placeholder.attrs['part']['name']}/{key}"
+    return placeholder
+
+
 def seen_marker(name: str, /, *, version: object = "", **args: object) -> Element:
     """Return a hidden `part` that calls `name` once, as soon as the tab is visible and has the focus.
 

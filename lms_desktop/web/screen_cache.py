@@ -2,11 +2,17 @@
 
 A copy has only its screen's heading and the elements that are marked with `elements.storable`, so whatever
 is added to a screen later is left out by default. It never has the content of a `part`.
+
+An index has the version of each assignment that each copy shows. Storing a copy deletes those that show
+another version, so that an assignment never has its old due date under a list with the new one.
 """
 
+import asyncio
 import contextlib
+import hashlib
 import time
-from typing import Final
+from collections.abc import Iterable
+from typing import Final, TypeAlias
 
 import msgspec
 
@@ -21,6 +27,11 @@ MAX_COPIES: Final = 100
 MAX_COPY_BYTES: Final = 300_000
 _COPIES_AFTER_EVICTION: Final = 80
 _PREFIX: Final = "screen/"
+_INDEX: Final = "screen-index"
+_VERSIONS: Final = "work-versions"
+
+WorkVersions: TypeAlias = dict[int, str]
+"""A hash of what a screen says about each assignment, by its ID."""
 
 
 class ScreenCopy(msgspec.Struct):
@@ -39,6 +50,23 @@ def take_copy(screen: Element) -> Element | None:
     if (copy := _marked(screen)) is not None:
         copy.children[:0] = [child for child in _child_elements(screen) if child.tag == "header"]
     return copy
+
+
+def showing_work(screen: Element, statuses: Iterable[SubmissionStatusRow]) -> Element:
+    """Note from which statuses a screen was built, for `take_versions`, and return it."""
+    screen.attrs[_VERSIONS] = {status.assignment: _version_of(status) for status in statuses}
+    return screen
+
+
+def take_versions(screen: Element) -> WorkVersions:
+    """Remove and return what `showing_work` has noted."""
+    versions: WorkVersions = screen.attrs.pop(_VERSIONS, {})
+    return versions
+
+
+def _version_of(status: SubmissionStatusRow) -> str:
+    facts = status.revision, status.due, status.extended, status.closed, status.submission
+    return hashlib.sha256(msgspec.json.encode(facts)).hexdigest()[:12]
 
 
 def is_status_private(status: SubmissionStatusRow) -> bool:
@@ -74,23 +102,61 @@ def _child_elements(element: Element) -> list[Element]:
 
 
 class ScreenCache:
-    """Stores recent screens on the device, by address. If the storage fails, the cache acts as if empty."""
+    """Stores recent screens on the device, by address. If the storage fails, the cache acts as if empty.
+
+    Attributes:
+        outdated: The addresses of the copies that this tab has deleted because a newer one contradicts them.
+    """
 
     def __init__(self, storage: DeviceStorage) -> None:
+        self.outdated: set[str] = set()
         self._storage = storage
+        self._lock = asyncio.Lock()
+
+    async def find_title(self, address: str) -> str:
+        """Return the heading of a copy, or "" if there is none."""
+        copy = await self._read(_PREFIX + address)
+        return next((each.text for each in copy.content.walk() if each.tag == "h1"), "") if copy else ""
 
     async def load(self, address: str, max_age_s: float) -> Element | None:
         """Return a copy, unless it is missing or older than `max_age_s`."""
         copy = await self._read(_PREFIX + address)
         return copy.content if copy and 0 <= _now_ms() - copy.saved <= 1000 * max_age_s else None
 
-    async def save(self, address: str, content: Element, lifetime_ms: int) -> None:
+    async def save(
+        self, address: str, content: Element, lifetime_ms: int, versions: WorkVersions | None = None
+    ) -> None:
         """Replace a copy. One over `MAX_COPY_BYTES` is not kept."""
         now = _now_ms()
         raw = msgspec.json.encode(ScreenCopy(now, now + lifetime_ms, content))
         with contextlib.suppress(FileWriteError):
-            await self._storage.write({_PREFIX + address: raw if len(raw) <= MAX_COPY_BYTES else None})
-            await self._evict()
+            async with self._lock:
+                index = await self._delete_contradicted(address, versions or {})
+                copy = raw if len(raw) <= MAX_COPY_BYTES else None
+                await self._storage.write({_PREFIX + address: copy, _INDEX: msgspec.json.encode(index)})
+                await self._evict()
+
+    async def _delete_contradicted(self, address: str, versions: WorkVersions) -> dict[str, WorkVersions]:
+        """Delete the copies that disagree with a new one, even if that cannot be stored. Returns the index.
+
+        A copy is missing from the index if 0.5.0 stored it, or if two tabs wrote at once. It is deleted too,
+        unless its kind of screen shows no assignment.
+        """
+        try:
+            index = msgspec.json.decode(await self._storage.read(_INDEX) or b"", type=dict[str, WorkVersions])
+        except msgspec.DecodeError:
+            index = {}
+        stored = {key.removeprefix(_PREFIX) for key in await self._storage.names(_PREFIX)}
+
+        def is_contradicted(other: str) -> bool:
+            if other not in index:
+                return other == "#/" or other.startswith(("#/assignment/", "#/course/", "#/item/"))
+            return any(versions.get(work, version) != version for work, version in index[other].items())
+
+        if versions and (outdated := set(filter(is_contradicted, stored))):
+            await self._storage.write({_PREFIX + other: None for other in outdated})
+            self.outdated |= outdated - {address}
+        return {other: index[other] for other in stored & index.keys()} | {address: versions}
 
     async def delete(self, address: str) -> None:
         """Delete one copy."""
@@ -99,9 +165,10 @@ class ScreenCache:
 
     async def clear(self) -> None:
         """Delete every copy."""
+        self.outdated.clear()
         with contextlib.suppress(FileWriteError):
             if keys := await self._storage.names(_PREFIX):
-                await self._storage.write(dict.fromkeys(keys))
+                await self._storage.write(dict.fromkeys([*keys, _INDEX]))
 
     async def _evict(self) -> None:
         """Delete the oldest copies if there are more than `MAX_COPIES`.

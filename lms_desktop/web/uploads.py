@@ -321,13 +321,21 @@ class UploadQueue:
             self._emit("uploads")
 
     async def _fail(self, session: Session, upload_id: str, error: ClientError) -> None:
-        """Mark an upload as failed, and report to the school that it could not be sent.
+        """Mark an upload as failed, and report to the school, once, that it could not be sent.
 
         If the report cannot be sent either, this raises and the upload stays queued.
         """
-        if (upload := await self._load(upload_id)) is not None:
-            await report_unsent_work(session, upload.assignment, await _queue_time(session, upload))
-            await self._update(upload_id, stage=UploadStage.FAILED, error=str(error))
+        if (upload := await self._load(upload_id)) is None:
+            return
+        reported = f"{await self._owner()}file/{upload_id}/reported"
+        if not await self._storage.read(reported):
+            is_refused = isinstance(error, NodeRequestError) and error.code == "rejected"
+            is_closed = is_refused and (await get_assignment(session, upload.assignment)).closed
+            queued_ms = await _queue_time(session, upload)
+            await report_unsent_work(session, upload.assignment, queued_ms, is_closed=is_closed)
+            with contextlib.suppress(FileWriteError):
+                await self._storage.write({reported: b"1"})
+        await self._update(upload_id, stage=UploadStage.FAILED, error=str(error))
 
     async def _deliver(self, session: Session, upload_id: str, delivery: _Delivery) -> None:
         upload = await self._require(upload_id)

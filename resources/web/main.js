@@ -9,6 +9,7 @@ import { formatAge, readCopy } from "./screen-cache.js";
 import { saveFile, showFile } from "./viewer.js";
 
 const MAX_TAP_MS = 1000;
+const TOAST_MS = 6000;
 const INPUT_METHOD_KEY_CODE = 229;
 const byId = (id) => document.getElementById(id);
 const parts = new Map(); // node -> its loading state
@@ -21,6 +22,8 @@ let formActions = Promise.resolve();
 let keystrokes = 0;
 let composing = null; // the field in which an input method is composing a word
 let touchEnded = Promise.resolve();
+let scrollToRestore = null; // until the screen's parts have loaded, it may be too short for that position
+let toastTimer;
 
 const route = () => (location.hash.startsWith("#/") ? location.hash.slice(2) : "");
 const part = (name, args, ...refresh) => h("div", { class: "part", part: { name, args, refresh } });
@@ -54,7 +57,7 @@ function render(parent, content) {
     if (attrs["data-version"]) seenVersions.set(node, attrs["data-version"]);
     if (attrs["data-reveal"]) node.scrollIntoView({ block: "start" });
     if (attrs.part) {
-      parts.set(node, {});
+      if (!parts.has(node)) parts.set(node, {});
       load(node);
     }
   });
@@ -108,6 +111,7 @@ async function replaceContent(node, content) {
   render(node, content);
   if (field?.isConnected) scrollBy(0, field.getBoundingClientRect().top - top);
   if (isScreen(node)) enterScreen(node);
+  if (scrollToRestore !== null) scrollTo(0, scrollToRestore);
 }
 
 /** Give a part's synced field the text that was rendered. See lms_desktop/web/screens/answer.py. */
@@ -182,6 +186,9 @@ async function load(node) {
   state.isLoading = false;
   node.ariaBusy = null;
   if (signal.aborted) return;
+  if (!byId("screen").querySelector("[aria-busy]") && !parts.get(byId("screen").firstChild)?.isLoading) {
+    scrollToRestore = null;
+  }
   showAge();
   if (state.isStale) load(node);
 }
@@ -220,7 +227,8 @@ function enterScreen(node) {
   const target = history.state?.scroll === undefined ? node.querySelector("[data-target]") : null;
   (target ?? heading)?.focus({ preventScroll: true });
   if (target) target.scrollIntoView({ block: "center" });
-  else scrollTo(0, history.state?.scroll ?? 0);
+  else scrollTo(0, 0);
+  scrollToRestore = history.state?.scroll ?? null;
 }
 
 function refresh(event) {
@@ -231,7 +239,7 @@ function refresh(event) {
 
 function showScreen() {
   const blocked = {
-    unpaired: "shell.unpaired",
+    unpaired: "device.unpaired",
     refused: "shell.failure",
     outdated: "shell.failure",
     "no-storage": !hasTypedText(byId("screen")) && "shell.failure",
@@ -240,14 +248,17 @@ function showScreen() {
   byId("announcer").replaceChildren();
   byId("status").textContent = status.state === "online" ? message : "";
   render(byId("navigation"), !blocked && part("shell.navigation", {}));
-  render(byId("screen"), blocked ? part(blocked, { message, ...args }) : part("shell.show", args, "changed"));
+  const blockedArgs = status.state === "unpaired" ? { message } : { message, ...args };
+  render(byId("screen"), blocked ? part(blocked, blockedArgs) : part("shell.show", args, "changed"));
   showAge();
 }
 
-/** Show a message until it is closed or the user does something else. */
+/** Show a message for a few seconds. An error stays until it is closed or the user does something else. */
 function toast(text, tone = "accent") {
   const close = h("button", { class: "button quiet" }, messages.close);
   patch(byId("toast"), text ? [h("p", { class: `banner ${tone}` }, h("span", {}, text), close)] : []);
+  clearTimeout(toastTimer);
+  if (text && tone !== "danger") toastTimer = setTimeout(toast, TOAST_MS, "");
 }
 
 function fillFields(fields) {
@@ -287,6 +298,10 @@ async function act(node, values = {}) {
   control.ariaDisabled = null;
   control.style.removeProperty("--progress");
   delete control.dataset.progress;
+}
+
+for (const type of ["pointerdown", "wheel", "keydown", "hashchange"]) {
+  addEventListener(type, () => (scrollToRestore = null), { passive: true });
 }
 
 document.addEventListener("pointerdown", () => {

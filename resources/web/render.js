@@ -10,7 +10,7 @@ export const attrsOf = (node) => specs.get(node)?.attrs ?? {};
 
 export const h = (tag, attrs = {}, ...children) => ({ tag, attrs, children });
 
-/** Make `parent` contain `children`. Calls `onCreate` with each new element, once it is in place. */
+/** Make `parent` contain `children`. Calls `onCreate` with each new element, and each part that has new arguments. */
 export function patch(parent, children, onCreate = () => {}) {
   const unused = new Map();
   for (const node of parent.childNodes) {
@@ -29,9 +29,10 @@ export function patch(parent, children, onCreate = () => {}) {
       if (node.data !== spec) node.data = spec;
       return;
     }
+    const isNewCall = JSON.stringify(attrsOf(node).part) !== JSON.stringify(spec.attrs.part);
     setAttributes(node, spec);
     if (!spec.attrs.part && !spec.attrs.file) patch(node, spec.children, onCreate);
-    if (!reused[index]) onCreate(node);
+    if (!reused[index] || isNewCall) onCreate(node);
   });
 }
 
@@ -39,7 +40,7 @@ export function patch(parent, children, onCreate = () => {}) {
 function keyOf(spec) {
   if (!spec?.tag) return "";
   const { id, part, action } = spec.attrs;
-  return JSON.stringify([spec.tag, id, spec.attrs.class, part, spec.tag === "button" && action?.name]);
+  return JSON.stringify([spec.tag, id, spec.attrs.class, id ? part?.name : part, spec.tag === "button" && action?.name]);
 }
 
 function create(spec, parent) {

@@ -67,3 +67,27 @@ async def tap(page: Page, name: str) -> None:
 async def see(page: Page, text: str) -> None:
     """Wait until the screen shows a text."""
     await expect(page.locator("#screen")).to_contain_text(text)
+
+
+async def find_stored(page: Page, *texts: str) -> list[str]:
+    """Return those texts that are anywhere in the origin's storage, other than in the site's own files."""
+    script = """async (texts) => {
+        const stored = [JSON.stringify([localStorage, sessionStorage, document.cookie, history.state])];
+        const decoder = new TextDecoder();
+        const result = (request) => new Promise((done) => (request.onsuccess = () => done(request.result)));
+        for (const { name } of await indexedDB.databases()) {
+            const database = await result(indexedDB.open(name));
+            for (const store of database.objectStoreNames) {
+                const values = await result(database.transaction(store).objectStore(store).getAll());
+                stored.push(...values.map((value) => decoder.decode(value)));
+            }
+            database.close();
+        }
+        for (const name of await caches.keys()) {
+            if (name.startsWith("site ") || name === "snapshots") continue; // written before signing in
+            const responses = await (await caches.open(name)).matchAll();
+            for (const response of responses) stored.push(await response.text());
+        }
+        return texts.filter((text) => stored.some((value) => value.includes(text)));
+    }"""
+    return list(await page.evaluate(script, texts))

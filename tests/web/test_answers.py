@@ -238,7 +238,8 @@ async def test_a_full_phone_still_sends_the_text_and_a_sibling_never_gets_it(cla
         await tab.open(route)
         await app.answers.sync_all()
         assert (tab.answer, await at_school(sibling, work)) == ("", "")
-        assert any(b"Mine, offline" in value for value in phone.storage.values())
+        assert not any(b"Mine, offline" in value for value in phone.storage.values())
+        assert await app.has_locked_work()
 
 
 @async_test

@@ -5,6 +5,7 @@ import time
 
 import pytest
 
+from lms_desktop.client.audit.rejections import list_own_rejections
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.home_access.devices import load_devices, revoke_device
@@ -20,6 +21,7 @@ from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 from tests.web.phone import ESSAY, SCAN, Phone, failure, paired_phone
+from tests.web.tab import Tab
 
 
 @async_test
@@ -101,24 +103,34 @@ async def test_nothing_is_sent_if_a_file_is_invalid_or_only_chosen(classroom: Cl
             upload = await failure(app)
             assert "incomplete" in upload.error
             assert await app.uploads.files(upload.id) == files
+            await app.uploads.retry(upload.id)
+            await failure(app)
+            await (tab := Tab(app)).wait_for("Your submission was rejected")
+            assert tab.root.text.count("incomplete") == 2, "in the notice, and beside the work"
+            assert len(await list_own_rejections(phone.student)) == 1
             await app.uploads.add(classroom.assignment, "Essay", [ESSAY])
             assert await phone.submitted() == [[ESSAY]]
 
 
 @async_test
 async def test_a_revoked_device_keeps_unsent_work_for_its_own_student(classroom: Classroom) -> None:
+    async def is_sibling_removed() -> bool:
+        return not await load_devices(classroom.students[1], classroom.students[1].person.number)
+
     async with paired_phone(classroom) as phone:
         await phone.queue_offline(ESSAY)
         (device,) = await load_devices(phone.student, phone.student.person.number)
+        phone.is_online = False
+        async with phone.tab() as app:
+            await app.save_autosave("answer", "Mine")
+        phone.is_online = True
         await revoke_device(phone.student, device.public)
         async with phone.tab() as app:
             assert app.status.state == "unpaired"
-            assert len(await app.uploads.list()) == 1
-            await app.save_autosave("answer", "Mine")
             await app.pair(await phone.link(1))
             assert (await app.uploads.list(), await app.load_autosave("answer")) == ([], "")
             await app.forget()
-            assert not await load_devices(classroom.students[1], classroom.students[1].person.number)
+            await eventually(is_sibling_removed)
             await app.pair(await phone.link())
             assert await app.load_autosave("answer") == "Mine"
             assert await phone.submitted() == [[ESSAY]]

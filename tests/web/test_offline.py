@@ -12,33 +12,9 @@ from tests.e2e.lab import Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.async_tests import async_test
 from tests.support.polling import eventually
-from tests.web.chromium import open_phone, see, tap, wait_until_cached
+from tests.web.chromium import find_stored, open_phone, see, tap, wait_until_cached
 from tests.web.photos import plain_photo
 from tests.web.sample_content import SECRETS, add_essay, add_worksheet, plant_secrets
-
-
-async def find_stored(page: Page, *texts: str) -> list[str]:
-    """Return those texts that are anywhere in the origin's storage, other than in the site's own files."""
-    script = """async (texts) => {
-        const stored = [JSON.stringify([localStorage, sessionStorage, document.cookie, history.state])];
-        const decoder = new TextDecoder();
-        const result = (request) => new Promise((done) => (request.onsuccess = () => done(request.result)));
-        for (const { name } of await indexedDB.databases()) {
-            const database = await result(indexedDB.open(name));
-            for (const store of database.objectStoreNames) {
-                const values = await result(database.transaction(store).objectStore(store).getAll());
-                stored.push(...values.map((value) => decoder.decode(value)));
-            }
-            database.close();
-        }
-        for (const name of await caches.keys()) {
-            if (name.startsWith("site ") || name === "snapshots") continue; // written before signing in
-            const responses = await (await caches.open(name)).matchAll();
-            for (const response of responses) stored.push(await response.text());
-        }
-        return texts.filter((text) => stored.some((value) => value.includes(text)));
-    }"""
-    return list(await page.evaluate(script, texts))
 
 
 async def hold_python(page: Page) -> None:

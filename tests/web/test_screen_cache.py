@@ -19,7 +19,7 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.home_access.settings import AccessSettings, get_access_settings
 from lms_desktop.web import screen_cache
 from lms_desktop.web.app import App
-from lms_desktop.web.elements import Element, card, h, screen, storable
+from lms_desktop.web.elements import Element, card, h, part, screen, storable
 from lms_desktop.web.screen_cache import ScreenCache, ScreenCopy, take_copy
 from lms_desktop.web.screens import shell
 from tests.e2e.lab import DAY_MS, Classroom
@@ -54,11 +54,25 @@ async def test_the_cache_drops_its_oldest_and_oversized_copies() -> None:
     cache = ScreenCache(storage := MemoryStorage())
     for number in range(250):
         await cache.save(f"{number:03}", h("p", "Text"), DAY_MS)
-        assert len(storage) <= screen_cache.MAX_COPIES
+        assert len(copies(storage)) <= screen_cache.MAX_COPIES
     assert await cache.load("248", 3_600) is not None
     assert await cache.load("100", 3_600) is None
     await cache.save("249", h("p", "x" * screen_cache.MAX_COPY_BYTES), DAY_MS)
     assert await cache.load("249", 3_600) is None
+
+
+@async_test
+async def test_a_new_copy_deletes_those_that_contradict_it_or_come_from_0_5_0() -> None:
+    cache = ScreenCache(storage := MemoryStorage())
+    for address in ("#/assignment/3", "#/material/4"):
+        await cache.save(address, h("p", "Text"), DAY_MS)
+    del storage["screen-index"]
+    await cache.save("#/assignment/1", h("p", "Text"), DAY_MS, {1: "old"})
+    await cache.save("#/assignment/2", h("p", "Text"), DAY_MS, {2: "same"})
+    await cache.save("#/course/9", h("p", "Text"), DAY_MS, {1: "old", 2: "same"})
+    await cache.save("#/", h("p", "Text"), DAY_MS, {1: "new", 2: "same"})
+    assert set(copies(storage)) == {"", "assignment/2", "material/4"}
+    assert cache.outdated == {"#/assignment/1", "#/assignment/3", "#/course/9"}
 
 
 @async_test
@@ -148,6 +162,9 @@ async def test_losing_access_deletes_the_copies_and_keeps_unsent_work(
         assert not copies(phone.storage)
         await app.files.save("2/1/0", "late", b"It was loading meanwhile.")
         assert not await app.files.names("2/1/0")
+        if end_access is revoke:
+            await eventually(app.has_locked_work)
+            await app.pair(await phone.link())
         assert [each.title for each in (await app.selections.load_all()).values()] == ["Essay"]
         assert await app.load_autosave("answer/1") == "Draft"
 
@@ -254,6 +271,26 @@ async def test_a_copy_tells_of_work_that_was_sent_after_it_was_stored(classroom:
 
 
 @async_test
+async def test_the_forms_of_screens_that_0_5_0_stored_work_offline(classroom: Classroom) -> None:
+    arguments = {"assignment": classroom.assignment, "title": "Essay", "can_reuse": False}
+    async with paired_phone(classroom) as phone:
+        phone.is_online = False
+        async with phone.tab() as app:
+            await app.save_autosave(f"answer/{classroom.assignment}", "Old draft")
+            tab = Tab(app)
+            tab.root = part("submission.answer_form", "uploads", **arguments)
+            await tab.refresh()
+            assert tab.answer == "Old draft"
+            tab.root = part("submission.file_form", "uploads", pdf_name="", **arguments)
+            await tab.refresh()
+            await tab.choose(ESSAY)
+            await tab.press("Submit", note="")
+        phone.is_online = True
+        async with phone.tab():
+            assert await phone.submitted() == [[ESSAY]]
+
+
+@async_test
 async def test_a_damaged_pairing_deletes_the_copies(classroom: Classroom) -> None:
     async with paired_phone(classroom) as phone:
         async with phone.tab() as app:
@@ -273,7 +310,7 @@ async def test_signing_out_offline_deletes_the_copies_of_every_tab(classroom: Cl
             assert "" in copies(phone.storage)
             await app.forget()
         await other.store_screen("#/", h("p", "It was loading meanwhile."))
-        assert phone.storage == {}
+        assert [key.partition("/")[0] for key in phone.storage] == ["revocation"]
 
 
 @async_test

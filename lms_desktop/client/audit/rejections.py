@@ -1,6 +1,6 @@
 """What authors and staff are told about rejected commands, and clearing those notices."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -49,7 +49,7 @@ _REASONS: Final[dict[int, str]] = {
     Outcome.NO_ATTEMPTS_LEFT: N_("No attempts were left."),
     Outcome.NO_OPEN_ATTEMPT: N_("The attempt was not in progress."),
     Outcome.SUBMISSION_TOO_LARGE: N_("The files exceeded the assignment's size limit."),
-    Outcome.NOT_SENT: N_("The web page could not send it, or the school had been restored."),
+    Outcome.NOT_SENT: N_("It could not be sent. The device that has it gives the reason."),
     Outcome.QUOTA_EXCEEDED: N_("The storage limit had been reached."),
 }
 """Reasons for rejection, worded for someone who reads them later and may not be the command's author.
@@ -140,14 +140,23 @@ async def list_own_rejections(session: Session) -> list[RejectionRow]:
     return await session.query(rejections.list_own_rejections, session.person.number)
 
 
-async def load_author_notices(session: Session) -> list[RejectionNotice]:
-    """Return the user's newest `MAX_NOTICES` notices, without those that are cleared or resolved."""
+async def load_author_notices(
+    session: Session, unsent_reasons: Mapping[int, str] | None = None
+) -> list[RejectionNotice]:
+    """Return the user's newest `MAX_NOTICES` notices, without those that are cleared or resolved.
+
+    Args:
+        unsent_reasons: Why this device could not send work, by assignment. The ledger may not know.
+    """
     groups: dict[tuple[object, ...], list[RejectionRow]] = {}
     for row in await list_own_rejections(session):
         if not (row.is_seen or row.is_resolved):
             key = (row.kind, row.record_type, row.code, row.course, row.assignment, row.title, row.review)
             groups.setdefault(key, []).append(row)
-    return [_author_notice(group, session.zone) for group in list(groups.values())[:MAX_NOTICES]]
+    return [
+        _author_notice(group, session.zone, unsent_reasons or {})
+        for group in list(groups.values())[:MAX_NOTICES]
+    ]
 
 
 async def list_unrecorded_rejections(
@@ -168,10 +177,13 @@ async def list_unrecorded_rejections(
     return sorted(unrecorded, key=lambda item: item.queued_ms, reverse=True)
 
 
-def _author_notice(group: list[RejectionRow], zone: str) -> RejectionNotice:
+def _author_notice(
+    group: list[RejectionRow], zone: str, unsent_reasons: Mapping[int, str]
+) -> RejectionNotice:
     row = group[0]
     title = row.title or row.course_title
-    sentences = [_describe_times(row, zone), describe_reason(row.code), _advise_author(row)]
+    reason = unsent_reasons.get(row.assignment) if row.code == Outcome.NOT_SENT else None
+    sentences = [_describe_times(row, zone), reason or describe_reason(row.code), _advise_author(row)]
     if (others := len(group) - 1) > 0:
         more = ngettext("{n} more like it was rejected.", "{n} more like it were rejected.", others)
         sentences.insert(2, more.format(n=others))
@@ -255,12 +267,17 @@ def _advise_staff(row: RejectionRow) -> str:
     return _("Open it on the grading page, and accept or dismiss it.")
 
 
-async def report_unsent_work(session: Session, assignment: int, queued_ms: int) -> None:
+async def report_unsent_work(
+    session: Session, assignment: int, queued_ms: int, *, is_closed: bool = False
+) -> None:
     """Tell the student's other computers and their staff that work cannot leave this device.
 
     `queued_ms` is in cluster time.
     """
-    await session.send(UnsentWorkReport(assignment, queued_ms), label=_("Report unsent work"), wait_s=0)
+    report = UnsentWorkReport(assignment, queued_ms, is_closed)
+    if not session.supports(report):
+        report = UnsentWorkReport(assignment, queued_ms)
+    await session.send(report, label=_("Report unsent work"), wait_s=0)
 
 
 async def clear_notice(session: Session, rejection: int) -> WriteResult:

@@ -39,6 +39,15 @@ from lms_desktop.client.machines import backup as backup_api
 from lms_desktop.client.machines.machines import DAY_MS, load_overview
 from lms_desktop.client.messages.threads import list_unanswered_threads
 from lms_desktop.client.overview.dashboard import StudentOverview, load_student_overview
+from lms_desktop.client.overview.student_notices import (
+    REGRADE_ANSWERED,
+    REPORT_CARD_READY,
+    WorkNews,
+    WorkNotice,
+    describe_material,
+    describe_private_reply,
+    list_work_notices,
+)
 from lms_desktop.client.paper.own_scripts import describe_return, list_new_scripts
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers
 from lms_desktop.client.report_cards.checklist import list_classes_without_cards
@@ -48,7 +57,7 @@ from lms_desktop.client.report_cards.own_cards import list_new_cards
 from lms_desktop.client.rollover.course_setup import load_pending_copies
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.decryption import find_conflicting_version
-from lms_desktop.client.submissions.unread_assignments import UnreadAssignment, load_unread_assignments
+from lms_desktop.client.submissions.unread_assignments import load_unread_assignments
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import ItemState, MachineInfo, OutboxItem
 from lms_desktop.school.courses.announcements import AnnouncementRow
@@ -180,6 +189,7 @@ class InboxItem:
         notice: The details of a rejected command, if the notification is about one.
         post: The post to show in the topic `number`.
         grouped: The `number` of each item that a group stands for.
+        detail: What has changed, if the title does not say it all.
     """
 
     kind: InboxKind
@@ -193,6 +203,7 @@ class InboxItem:
     notice: RejectionNotice | None = None
     post: int | None = None
     grouped: tuple[int, ...] = ()
+    detail: str = ""
 
 
 async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
@@ -333,23 +344,17 @@ def _student_items(overview: StudentOverview) -> list[InboxItem]:
             kind = InboxKind.CLASS_ANSWER
             number = reply.item
             title = _("Answer shared with the class: “{title}”").format(title=reply.title)
-        elif reply.starts_thread:
-            kind = InboxKind.MESSAGE
-            number = reply.question
-            title = _("{name} sent you a message").format(name=reply.name)
         else:
-            kind = InboxKind.REPLY
+            kind = InboxKind.MESSAGE if reply.starts_thread else InboxKind.REPLY
             number = reply.question
-            title = _("{name} replied").format(name=reply.name)
+            title = describe_private_reply(reply)
         key = (kind, reply.item)
         items.append(InboxItem(kind, key, title, subtitle, reply.timestamp, number, reply.course))
     materials = [
         InboxItem(
             InboxKind.MATERIAL,
             (InboxKind.MATERIAL, row.material, row.read),
-            (_("New material: “{title}”") if row.read is None else _("Updated material: “{title}”")).format(
-                title=row.content.title
-            ),
+            describe_material(row),
             row.course_title,
             row.timestamp,
             row.material,
@@ -397,65 +402,41 @@ def _unreadable_selection_items(overview: StudentOverview) -> list[InboxItem]:
 
 async def _assignment_items(session: Session, overview: StudentOverview) -> list[InboxItem]:
     """Return an item per assignment that is new or has changed, or that the student must resubmit."""
-    outstanding = [*overview.due, *overview.practice]
-    returned = await _returned_work_items(session, outstanding)
-    returned_ids = {item.number for item in returned}
-    outstanding_ids = {row.assignment for row in outstanding}
-    new: list[InboxItem] = []
-    changed: list[InboxItem] = []
-    for unread in (await load_unread_assignments(session, overview.overrides)).among(overview.statuses):
-        if unread.status.assignment in returned_ids:
-            continue
-        if not unread.is_new:
-            changed.append(_unread_assignment_item(unread))
-        elif unread.status.assignment in outstanding_ids:
-            new.append(_unread_assignment_item(unread))
+    unread = (await load_unread_assignments(session, overview.overrides)).among(overview.statuses)
+    withdrawals = await session.query(list_partner_withdrawals, session.person.number)
+    notices = list_work_notices(unread, [*overview.due, *overview.practice], withdrawals, session.zone)
+    new = [_work_item(notice) for notice in notices if notice.news is WorkNews.NEW]
+    changed = [_work_item(notice) for notice in notices if notice.news is not WorkNews.NEW]
     assignments = [item for item in new if item.kind is InboxKind.ASSIGNMENT]
     topics = [item for item in new if item.kind is InboxKind.DISCUSSION]
     return [
-        *returned,
         *changed,  # They are never grouped, because a summary would hide a due date that has moved.
         *_group_by_course(assignments, lambda n: ngettext("{n} new assignment", "{n} new assignments", n)),
         *_group_by_course(topics, lambda n: ngettext("{n} new discussion", "{n} new discussions", n)),
     ]
 
 
-def _work_kind(row: SubmissionStatusRow) -> InboxKind:
-    return InboxKind.DISCUSSION if row.kind.has_posts else InboxKind.ASSIGNMENT
-
-
-def _unread_assignment_item(unread: UnreadAssignment) -> InboxItem:
-    row = unread.status
-    kind = _work_kind(row) if unread.is_new else InboxKind.CHANGED_WORK
-    # The key has no time, so that a series of edits gives one desktop notification.
-    key = (kind, row.assignment, unread.heading)
+def _work_item(notice: WorkNotice) -> InboxItem:
+    row = notice.status
+    kind = InboxKind.CHANGED_WORK
+    if notice.news in (WorkNews.NEW, WorkNews.RETURNED):
+        kind = InboxKind.DISCUSSION if row.kind.has_posts else InboxKind.ASSIGNMENT
+    # A series of edits gives one desktop notification, unless the due date moves again.
+    event: Hashable = notice.heading, row.due
+    if notice.news is WorkNews.RETURNED:
+        event = row.submission
+    elif notice.news is WorkNews.WITHDRAWN:
+        event = notice.timestamp_ms
     return InboxItem(
-        kind, key, unread.heading, row.course_title, unread.timestamp_ms, row.assignment, row.course
+        kind,
+        (kind, row.assignment, event),
+        notice.heading,
+        row.course_title,
+        notice.timestamp_ms,
+        row.assignment,
+        row.course,
+        detail=notice.detail,
     )
-
-
-async def _returned_work_items(
-    session: Session, outstanding: Sequence[SubmissionStatusRow]
-) -> list[InboxItem]:
-    """Return an item per assignment that staff returned, or that the student's partner unsubmitted."""
-    withdrawals = await session.query(list_partner_withdrawals, session.person.number)
-    withdrawn = {row.assignment: row.withdrawn for row in withdrawals}
-    items = []
-    for row in outstanding:
-        if row.needs_resubmission:
-            kind = _work_kind(row)
-            title = _("Resubmission requested: “{title}”")
-            timestamp = row.released_at or 0
-        elif row.assignment in withdrawn:
-            kind = InboxKind.CHANGED_WORK
-            title = _("Your partner unsubmitted “{title}”")
-            timestamp = withdrawn[row.assignment]
-        else:
-            continue
-        title = title.format(title=row.title)
-        key = (kind, row.assignment, withdrawn.get(row.assignment, row.submission))
-        items.append(InboxItem(kind, key, title, row.course_title, timestamp, row.assignment, row.course))
-    return items
 
 
 async def _corrected_card_items(session: Session) -> list[InboxItem]:
@@ -520,7 +501,7 @@ async def _term_end_items(session: Session) -> list[InboxItem]:
 
 async def _report_card_items(session: Session) -> list[InboxItem]:
     kind = InboxKind.REPORT_CARD
-    title = _("Your report card is ready")
+    title = _(REPORT_CARD_READY)
     return [
         InboxItem(kind, (kind, row.item), title, session.school, row.released_at or 0, row.slot, row.course)
         for row in await list_new_cards(session)
@@ -582,7 +563,7 @@ async def _regrade_items(session: Session) -> list[InboxItem]:
     if session.person.role is Role.STUDENT:
         rows = await list_recent_replies(session)
         kind = InboxKind.FEEDBACK
-        title = _("Your regrade request was answered: “{title}”")
+        title = _(REGRADE_ANSWERED)
     else:
         rows = await session.query(list_open_regrade_requests, person)
         kind = InboxKind.REGRADE

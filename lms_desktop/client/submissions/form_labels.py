@@ -1,4 +1,4 @@
-"""The wording of the submission form, which the window and the web page share."""
+"""The wording of an assignment's page and its form, which the window and the web page share."""
 
 from typing import Final
 
@@ -7,6 +7,13 @@ from lms_desktop.i18n import N_, _
 
 ANSWER_LABEL: Final = N_("Your answer")
 COMMENT_LABEL: Final = N_("Comment for your instructor (optional)")
+NOT_SUBMITTED: Final = N_("Not submitted")
+SEE_ATTACHMENTS: Final = N_("See the attachments.")
+HISTORY_HEADING: Final = N_("Submission history")
+UNSUBMIT_PROMPT: Final = N_("Unsubmit your work?")
+UNSUBMIT_PENDING: Final = N_("Your request to unsubmit is saved and will sync automatically")
+CHOOSE_PARTNER: Final = N_("Choose a classmate")
+PARTNER_PENDING: Final = N_("Your change is saved and will sync automatically")
 
 
 def form_heading(*, is_resubmission: bool) -> str:

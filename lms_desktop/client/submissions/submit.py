@@ -33,7 +33,7 @@ from lms_desktop.client.files.destinations import Ambiguity, FileDestination
 from lms_desktop.client.files.download import copy_for_upload
 from lms_desktop.client.files.file_names import fold_name, portable_paths
 from lms_desktop.client.files.folder_scan import Excluded
-from lms_desktop.client.files.preflight import CheckedFile, check_count, check_size
+from lms_desktop.client.files.preflight import CheckedFile, check_count, check_size, file_problem_error
 from lms_desktop.client.keys.encryption import SUBMISSION, FileListRef, SubmissionContent, encrypt_item
 from lms_desktop.client.session import CommandRef, Session, rejection_error
 from lms_desktop.client.submissions.claims import find_claim_nonce
@@ -289,6 +289,28 @@ async def compare_with_assignment(
     if not files and rejected:
         raise rejected[0]
     return _with_files(files, dataclasses.replace(previous, rejected=rejected))
+
+
+def list_refusals(
+    results: Sequence[CheckedFile | InvalidFileError], content: Assignment | None, *, has_answer: bool
+) -> list[str]:
+    """Return every reason why validated files cannot be submitted together. It needs no connection.
+
+    Args:
+        content: The assignment, if its rules are known.
+        has_answer: A typed answer goes with the files, so they may all be empty.
+    """
+    allowed = [_check_allowed(entry, content) if content else entry for entry in results]
+    files = [entry for entry in allowed if isinstance(entry, CheckedFile)]
+    errors: list[Exception] = [entry for entry in allowed if isinstance(entry, InvalidFileError)]
+    if not (errors or has_answer or any(entry.file.size for entry in files)):
+        errors += [file_problem_error("empty", entry.file.name) for entry in files]
+    if content is not None:
+        try:
+            _with_files(files, PreparedSubmission((), max_bytes=content.max_bytes))
+        except InvalidInputError as error:
+            errors.append(error)
+    return [str(error) for error in errors]
 
 
 async def refresh_selection(

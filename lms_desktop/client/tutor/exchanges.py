@@ -406,11 +406,11 @@ def _turns_after(question: TutorQuestion, answer: TutorAnswer) -> tuple[bytes, .
 
 async def attach_record_answers(session: Session, exchanges: Sequence[Exchange]) -> tuple[Exchange, ...]:
     """Fill in current answers to the user's own questions about due dates, grades and other records."""
-    answers: dict[tuple[int, int | None, str], RecordAnswer] = {}
+    answers: dict[tuple[int, int | None, str, str], RecordAnswer] = {}
     results = []
     for exchange in exchanges:
         if exchange.is_records_lookup and exchange.author == session.person.number:
-            key = exchange.course, exchange.assignment, exchange.reason_code
+            key = exchange.course, exchange.assignment, exchange.reason_code, exchange.question
             if key not in answers:
                 answers[key] = await _look_up_answer(session, exchange)
             exchange = replace(exchange, records=answers[key])
@@ -422,7 +422,11 @@ async def _look_up_answer(session: Session, exchange: Exchange) -> RecordAnswer:
     reason = RelevanceReason(exchange.reason_code)
     try:
         return await answer_from_records(
-            session, course=exchange.course, assignment=exchange.assignment, reason=reason
+            session,
+            course=exchange.course,
+            assignment=exchange.assignment,
+            reason=reason,
+            question=exchange.question,
         )
     except ClientError as error:
         return RecordAnswer((str(error),))

@@ -41,6 +41,7 @@ from lms_desktop.school.submissions.submission_status import (
 )
 from lms_desktop.school.submissions.submissions import Submission, SubmissionRow
 from lms_desktop.school.submissions.work_status import WorkState
+from lms_desktop.text.titles import find_title
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES
 
 MAX_LISTED_ASSIGNMENTS = 5
@@ -105,7 +106,7 @@ class _AssignmentState:
 
 
 async def answer_from_records(
-    session: Session, *, course: int, assignment: int | None, reason: RelevanceReason
+    session: Session, *, course: int, assignment: int | None, reason: RelevanceReason, question: str = ""
 ) -> RecordAnswer:
     """Answer the user's question about an assignment or a whole course.
 
@@ -114,18 +115,36 @@ async def answer_from_records(
     Args:
         assignment: None for a question about the whole course.
         reason: The tutor's classification of the question; one of `RECORD_LOOKUP_REASONS`.
+        question: If it asks when an assignment is due and names it, the answer is about that one.
 
     Raises:
         ClientError: The records could not be loaded.
     """
     title = (await get_course(session, course)).content.title
     now = await session.now_ms()
+    if question and reason is RelevanceReason.DUE:
+        assignment = await _find_named(session, course, question) or assignment
     if assignment is None:
         lines, target = await _answer_for_course(session, course, reason, now)
         return RecordAnswer(lines, now, target, course, title)
     state = await _load_state(session, assignment, now)
     lines = tuple(await _answer_for_assignment(session, state, reason))
     return RecordAnswer(lines, now, _link_target(state.details, reason), assignment, title)
+
+
+async def _find_named(session: Session, course: int, question: str) -> int | None:
+    """Return the assignment that a question names, unless several have that title."""
+    if session.person.role is Role.STUDENT:
+        accommodations = await load_accommodations(session)
+        statuses = await session.query(list_student_statuses, session.person.number, accommodations)
+        listed = (row for row in statuses if row.course == course and row.is_listed and not row.is_inactive)
+        titles = {row.assignment: row.title for row in listed}
+    else:
+        rows = await session.query(list_assignments, course)
+        titles = {row.assignment: row.content.title for row in rows if not row.archived}
+    found = find_title(question, titles.values())
+    named = [assignment for assignment, title in titles.items() if found and title == found[0]]
+    return named[0] if len(named) == 1 else None
 
 
 async def _load_state(session: Session, assignment: int, now: int) -> _AssignmentState:

@@ -4,7 +4,7 @@ Only a command that one of its author's keys signed is recorded. Like the audit 
 row per log entry, and nothing that a purge would remove.
 """
 
-from typing import Final
+from typing import Annotated, Final
 
 from msgspec.structs import astuple, replace
 
@@ -43,6 +43,7 @@ from lms_desktop.school.schema import Command, Database, Number, Timestamp, Trai
 from lms_desktop.school.submissions.rejected_work import keep_rejected_submission
 from lms_desktop.school.submissions.submission_status import supersedes_rejected_sql
 from lms_desktop.school.submissions.submissions import Submission, require_listed_assignment
+from lms_desktop.wire import Since
 
 MAX_REJECTION_ROWS: Final = 1_000
 
@@ -78,12 +79,14 @@ class UnsentWorkReport(Command):
 
     Attributes:
         queued_at: When the student submitted.
+        is_closed: The gateway's node refused it because the assignment had been closed.
     """
 
     TRAITS = Trait.RESENT
 
     assignment: Number
     queued_at: Timestamp
+    is_closed: Annotated[bool, Since(3)] = False
 
 
 register_tables(f"""
@@ -316,6 +319,8 @@ def _apply_unsent_work_report(db: Database, command: UnsentWorkReport, ctx: Comm
     sql = "SELECT 1 FROM school_enrolments WHERE course = ? AND student = ?"
     require_row(db, Outcome.NOT_ENROLLED, sql, (course, ctx.author))
     code = _find_obstacle(db, command.assignment, ctx.author)
+    if code is Outcome.NOT_SENT and command.is_closed:
+        code = Outcome.ASSIGNMENT_CLOSED
     _insert_rejection(db, command, ctx, code, ctx.author, is_reported=True)
     changes = Changes.SUBMISSIONS | Changes.PROGRESS
     return RuleResult((ctx.record_id, int(code)), changes, course=course, student=ctx.author)

@@ -267,7 +267,7 @@ def _apply_thread_create(db: Database, command: ThreadCreate, ctx: CommandContex
     if command.conversation is not None:
         require_own_conversation(db, command.conversation, command.course, ctx.author)
     question = _add_thread(db, command, ctx, ctx.author, command.conversation)
-    return RuleResult((question, command.course), Changes.MESSAGES, course=command.course)
+    return RuleResult((question, command.course), Changes.MESSAGES, course=command.course, student=ctx.author)
 
 
 @rule(
@@ -394,6 +394,7 @@ def _apply_thread_post(db: Database, command: ThreadPost, ctx: CommandContext) -
         Changes.MESSAGES,
         course=question.course,
         count=int(staff),
+        student=question.student,
     )
 
 
@@ -423,6 +424,7 @@ def _apply_thread_resolve(db: Database, command: ThreadResolve, ctx: CommandCont
         Changes.MESSAGES,
         course=question.course,
         count=int(command.resolved),
+        student=question.student,
     )
 
 

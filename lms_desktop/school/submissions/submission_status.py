@@ -118,6 +118,7 @@ class SubmissionStatusRow(Row):
         has_script_change: The scanned test was saved or withdrawn after the draft grade, or differs from the
             one that was released with the grade. Set in the same cases as `script_state`.
         is_shared: `submission` is that of a classmate, whose confirmed partner the student is.
+        revision: The ID of the assignment's current revision.
     """
 
     course: int
@@ -158,6 +159,7 @@ class SubmissionStatusRow(Row):
     script_state: ScriptState | None = None
     has_script_change: bool = False
     is_shared: bool = False
+    revision: int = 0
 
     @property
     def expects_work(self) -> bool:
@@ -296,6 +298,7 @@ def initial_status(row: AssignmentRow, course: CourseRow) -> SubmissionStatusRow
         closes=row.content.closes,
         is_practice=row.quiz is not None and row.quiz.practice,
         submission_type=row.content.submission_type,
+        revision=row.revision,
     )
 
 
@@ -346,7 +349,7 @@ _STATUSES = f"""{ACCOMMODATIONS_CTE}
 SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.scale, r.grading,
     a.archived OR k.archived OR NOT e.active AS is_inactive, p.person AS student, p.name, p.username,
     r.opens, r.due, r.closes, u.until AS extended, t.submission,
-    {_PRACTICE} AS is_practice, r.submission_type,
+    {_PRACTICE} AS is_practice, r.submission_type, a.revision,
     v.submission AS held, coalesce(v.rejection, 0) AS is_held_rejected,
     coalesce(fp.timestamp, {SUBMITTED_SQL}) AS submitted, coalesce(fp.timestamp, s.queued_at) AS queued_at,
     {{grade}} AS graded_submission, t.released,

@@ -29,6 +29,7 @@ from lms_desktop.protocol.tutor import (
 )
 from lms_desktop.resources import resource
 from lms_desktop.text.content_roles import ContentRole
+from lms_desktop.text.titles import find_title
 from lms_desktop.text.words import split_words
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
 from lms_desktop.tutor.relevance.intent import INTENTS, Intent, IntentClassifier
@@ -264,12 +265,16 @@ class QuestionAnalysis:
 class RelevanceClassifier:
     """Classifies questions against one snapshot of a course. Immutable and thread-safe."""
 
-    def __init__(self, course: CourseIndex, background: BackgroundSet) -> None:
+    def __init__(self, course: CourseIndex, background: BackgroundSet, titles: Collection[str] = ()) -> None:
         """Calibrate the relevance threshold for a course.
 
         The threshold is raised if the known off-topic questions in `background` score unusually high against
         the course.
+
+        Args:
+            titles: Those of the course's assignments.
         """
+        self._titles = titles
         self.encoder = background.encoder
         self._intents = background.intents
         self._course = course
@@ -370,6 +375,8 @@ class RelevanceClassifier:
         # Summed, because a clear lookup may divide its probability between kinds, such as grade and feedback.
         if float(record_probs.sum()) >= needed_prob:
             return AnswerStatus.ANSWERED, RelevanceReason(INTENTS[int(record_probs.argmax())].value)
+        if self._asks_when_due(request.text):
+            return AnswerStatus.ANSWERED, RelevanceReason.DUE
         if top_intent is Intent.LATE and analysis.intent_probs.max() >= _LATE_PROB:
             return AnswerStatus.ANSWERED, RelevanceReason.LATE
         # Only now, because the answers above need no materials.
@@ -380,6 +387,18 @@ class RelevanceClassifier:
         if top_intent is Intent.HOMEWORK and _is_course_homework(request, analysis, logit):
             return AnswerStatus.ANSWERED, RelevanceReason.HINT
         return _verdict_by_topic(request, analysis, logit, threshold)
+
+    def _asks_when_due(self, text: str) -> bool:
+        """Return whether a question names an assignment and asks for its due date.
+
+        The words of a title pull the embedding towards the subject, so the intent is judged without them.
+        """
+        question = text[:MAX_QUESTION_CHARS]
+        if (found := find_title(question, self._titles)) is None:
+            return False
+        _title, (start, end) = found
+        without_title = f"{question[:start]}it{question[end:]}"
+        return float(self.intent_probability([without_title], Intent.DUE)[0]) >= _RECORD_PROB_ON_TOPIC
 
     def _asks_to_rephrase(self, text: str, analysis: QuestionAnalysis) -> bool:
         """Return whether a message asks to explain the previous answer again, as "simpler please" does.

@@ -369,7 +369,8 @@ class IndexerThread(threading.Thread):
             for document in documents
             if document.kind == "assignment"
         }
-        classifier = RelevanceClassifier(course_index, background)
+        titles = [document.title for document in documents if document.kind == "assignment"]
+        classifier = RelevanceClassifier(course_index, background, titles)
         if stage > _Stage.READING:
             settled = frozenset(passage.document for passage in course_index.passages)
         else:

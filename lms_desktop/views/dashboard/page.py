@@ -190,7 +190,7 @@ class DashboardPage(Page):
         number, entry = numbered
         item = entry.item
         age = format_time_ago(item.timestamp_ms, self.zone, now_ms()) if item.timestamp_ms else ""
-        subtitle = join_details(item.subtitle, age)
+        subtitle = join_details(item.detail, item.subtitle, age)
         if entry.tone in ("warning", "danger"):
             icon: QWidget = IconTile("alert", entry.tone, ICON_SIZE)
         else:

@@ -13,8 +13,9 @@ from PySide6.QtWidgets import QApplication, QSystemTrayIcon, QWidget
 
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.overview.inbox import InboxItem, InboxKind
+from lms_desktop.client.overview.student_notices import count_new_items
 from lms_desktop.client.session import Role
-from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.i18n import N_, _
 from lms_desktop.views.screen.page import InboxEntry, Route
 from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
 from lms_desktop.views.widgets.common import EmptyState, label, set_visible
@@ -256,10 +257,8 @@ class DesktopNotifier(QObject):
             self._tray.show()
         first = new[0]
         count = len(new)
-        title = (
-            first.title if count == 1 else ngettext("{n} new item", "{n} new items", count).format(n=count)
-        )
-        text = first.subtitle if count == 1 else "\n".join(item.title for item in new[:3])
+        title = first.title if count == 1 else count_new_items(count)
+        text = (first.detail or first.subtitle) if count == 1 else "\n".join(item.title for item in new[:3])
         # Desktops parse the body (but not the title) as markup, so escape user-supplied names.
         self._tray.showMessage(
             title, text.translate(MARKUP_ESCAPES), QApplication.windowIcon(), NOTIFICATION_DURATION_MS

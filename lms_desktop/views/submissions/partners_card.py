@@ -5,6 +5,7 @@ from functools import partial
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QKeyEvent, QWheelEvent
 
+from lms_desktop.client.submissions.form_labels import CHOOSE_PARTNER, PARTNER_PENDING
 from lms_desktop.client.submissions.partners import OwnPartners, name_partner
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import Page
@@ -43,7 +44,7 @@ class PartnersCard(Card):
         self._assignment = assignment
         self._shown = OwnPartners()
         self._classmate = _ClassmateChooser("partners.classmate", _("Classmate"))
-        self._classmate.addItem(_("Choose a classmate"))
+        self._classmate.addItem(_(CHOOSE_PARTNER))
         self._classmate.elide_to(16)
         self._classmate.activated.connect(self._add)
         self._lines = vbox(gap=4)
@@ -82,4 +83,4 @@ class PartnersCard(Card):
             page.session, assignment=self._assignment, student=student, is_named=is_named
         )
         if sent.is_pending:
-            page.messages.info(_("Your change is saved and will sync automatically"))
+            page.messages.info(_(PARTNER_PENDING))

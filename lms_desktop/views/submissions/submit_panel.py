@@ -9,7 +9,13 @@ from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions import submit as api
 from lms_desktop.client.submissions.answer_autosaves import DIVIDER, load_local_answers
-from lms_desktop.client.submissions.form_labels import COMMENT_LABEL, form_heading, unsubmitted_reminder
+from lms_desktop.client.submissions.form_labels import (
+    COMMENT_LABEL,
+    UNSUBMIT_PENDING,
+    UNSUBMIT_PROMPT,
+    form_heading,
+    unsubmitted_reminder,
+)
 from lms_desktop.client.submissions.status_labels import work_badge
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, unsubmit
 from lms_desktop.client.submissions.typed_answers import needs_pdf
@@ -552,7 +558,7 @@ class SubmitPanel(Card):
             self,
             "recall",
             ConfirmPrompt(
-                _("Unsubmit your work?"),
+                _(UNSUBMIT_PROMPT),
                 _("This work will not be submitted. {rule}").format(rule=details.deadline.late_policy_text()),
                 _("&Unsubmit"),
                 danger=True,
@@ -571,7 +577,7 @@ class SubmitPanel(Card):
             sent = await unsubmit(self.session, version=current)
             if sent.is_pending:
                 self.context.messages.warning(
-                    _("Your request to unsubmit is saved and will sync automatically"),
+                    _(UNSUBMIT_PENDING),
                     hint=_("Version {number} remains submitted until then.").format(number=current.number),
                 )
             self._on_changed()

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.submissions import my_submissions as api
+from lms_desktop.client.submissions.form_labels import HISTORY_HEADING
 from lms_desktop.client.submissions.labels import describe_submission
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.i18n import _
@@ -32,7 +33,7 @@ class VersionPanel(QWidget):
         self._context = page.context
         self._files = files
         self._entries: Sequence[api.SubmissionEntry] = ()
-        self._choice = DropDown("grades.version", _("Submission history"))
+        self._choice = DropDown("grades.version", _(HISTORY_HEADING))
         self._choice.elide_to(10)
         self._choice.activated.connect(self._show_chosen)
         view = button(_("&View"), "grades.view", icon_name="file", on_click=self._view)

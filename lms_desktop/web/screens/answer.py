@@ -11,7 +11,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.workspaces.workspaces import Dot
 from lms_desktop.web.answers import BrowserAnswer
 from lms_desktop.web.app import App
-from lms_desktop.web.elements import Element, banner, call, h, part, text_field
+from lms_desktop.web.elements import Element, banner, call, h, lasting, part, text_field
 from lms_desktop.wire import decode, encode
 
 
@@ -30,7 +30,9 @@ async def load(app: App, *, assignment: str) -> None:
 
 def box_part(assignment: str, submitted: str) -> Element:
     """Build the box. `submitted` is the number of the student's latest version, or 0."""
-    return part("answer.box", "answer", "uploads", assignment=assignment, submitted=submitted)
+    return lasting(
+        part("answer.box", "answer", "uploads", assignment=assignment, submitted=submitted), assignment
+    )
 
 
 async def box(app: App, *, assignment: str, submitted: str) -> Element:

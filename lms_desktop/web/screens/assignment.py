@@ -17,7 +17,15 @@ from lms_desktop.client.session import Session, rejection_error
 from lms_desktop.client.submissions import labels, partners
 from lms_desktop.client.submissions import student_assignment as api
 from lms_desktop.client.submissions.decryption import decrypt_own_details
-from lms_desktop.client.submissions.form_labels import form_heading
+from lms_desktop.client.submissions.form_labels import (
+    CHOOSE_PARTNER,
+    HISTORY_HEADING,
+    PARTNER_PENDING,
+    SEE_ATTACHMENTS,
+    UNSUBMIT_PENDING,
+    UNSUBMIT_PROMPT,
+    form_heading,
+)
 from lms_desktop.client.submissions.receipts import describe_collection, load_arrival_receipt, load_receipt
 from lms_desktop.client.submissions.submit import list_rejected_submissions
 from lms_desktop.client.submissions.unread_assignments import mark_assignment_seen
@@ -41,6 +49,7 @@ from lms_desktop.web.elements import (
     icon,
     joined,
     jump_button,
+    lasting,
     link,
     link_button,
     not_found_error,
@@ -54,14 +63,14 @@ from lms_desktop.web.elements import (
     storable_with_dates,
 )
 from lms_desktop.web.rich_text import render_content
-from lms_desktop.web.screen_cache import storable_badges
+from lms_desktop.web.screen_cache import showing_work, storable_badges
 from lms_desktop.web.screens import answer, offline
 from lms_desktop.web.screens.due import format_notice_count
 from lms_desktop.web.screens.files import FilesAddress, Origin, list_files, list_or_preview
 from lms_desktop.web.screens.grades import grade_card, rubric_card
 from lms_desktop.web.screens.regrades import requests_part
 from lms_desktop.web.screens.scripts import summary_part
-from lms_desktop.web.screens.selection import required_pdf_name
+from lms_desktop.web.screens.selection import encode_rules, required_pdf_name
 from lms_desktop.web.screens.submission import FormInputs
 from lms_desktop.wire import encode
 
@@ -147,7 +156,7 @@ def _screen(
         revision=details.row.revision,
         shows_grade=shows_grade,
     )
-    return screen(
+    page = screen(
         details.row.content.title,
         h("div.overview", summary, shortcut),
         content,
@@ -156,6 +165,7 @@ def _screen(
         back=link("course", details.row.course),
         course=details.row.course,
     )
+    return showing_work(page, [status])
 
 
 async def show_grade(app: App, assignment: int) -> Element:
@@ -168,7 +178,7 @@ def _instructions(details: api.AssignmentDetails) -> Element:
     assignment = details.row.assignment
     content = details.row.content
     files = FilesAddress(Origin.ATTACHMENTS, assignment)
-    fallback = _("See the attachments.") if content.files else _("No instructions.")
+    fallback = _(SEE_ATTACHMENTS) if content.files else _("No instructions.")
     return card(
         _("Instructions"),
         render_content(content.text or fallback, course, str(files)),
@@ -276,7 +286,7 @@ async def _partners_card(session: Session, details: api.AssignmentDetails) -> El
     ]
     if choices:
         buttons = (action(name, student, is_named=True) for name, student in choices)
-        content.append(disclosure(_("Choose a classmate"), h("div.actions", buttons)))
+        content.append(disclosure(_(CHOOSE_PARTNER), h("div.actions", buttons)))
     return card(_("Worked with"), content, id="partners") if content else None
 
 
@@ -285,7 +295,7 @@ async def name_partner(app: App, *, assignment: str, student: str, is_named: boo
     sent = await partners.name_partner(
         session, assignment=int(assignment), student=int(student), is_named=is_named
     )
-    return Effect(_("Your change is saved and will sync automatically") if sent.is_pending else _("Saved"))
+    return Effect(_(PARTNER_PENDING) if sent.is_pending else _("Saved"))
 
 
 async def sent_since(app: App, *, assignment: str, time: str) -> Element | None:
@@ -304,7 +314,7 @@ async def sent_since(app: App, *, assignment: str, time: str) -> Element | None:
 async def _history(app: App, details: api.AssignmentDetails) -> Content:
     session = await app.session()
     versions = (_version_row(version, session.zone) for version in details.versions)
-    content = [rows(_("Submission history"), versions)]
+    content = [rows(_(HISTORY_HEADING), versions)]
     if kept := await app.uploads.arrivals(details.row.assignment):
         receipts = (card("", _arrival(session, arrival)) for arrival in kept)
         content.append(disclosure(_("Receipts on this device"), receipts))
@@ -321,7 +331,7 @@ def _current_version(details: api.AssignmentDetails, version: SubmissionRow) -> 
     withdraw = h("div.actions", button(_("Unsubmit"), call("assignment.unsubmit", **key), "undo", "danger"))
     return (
         part("assignment.receipt", "changed", **key),
-        details.deadline.can_unsubmit and disclosure(_("Unsubmit your work?"), warning, withdraw),
+        details.deadline.can_unsubmit and disclosure(_(UNSUBMIT_PROMPT), warning, withdraw),
     )
 
 
@@ -347,10 +357,11 @@ def _form(details: api.AssignmentDetails, sent: Element | None = None) -> Elemen
         inputs=FormInputs.of(content).value,
         submitted=details.versions[0].number if details.versions else 0,
         can_reuse=bool(details.versions) and not details.pending,
+        rules=encode_rules(content),
     )
     heading = form_heading(is_resubmission=bool(current or details.pending))
     notes = bool(hints) and h("p.muted", " ".join(hints))
-    return card(heading, answer.loader(str(assignment)), sent, notes, form, id="form")
+    return card(heading, answer.loader(str(assignment)), sent, notes, lasting(form, assignment), id="form")
 
 
 def _version_row(version: SubmissionRow, zone: str) -> Element:
@@ -394,11 +405,7 @@ async def unsubmit(app: App, *, assignment: str, submission: str) -> Effect:
             hint=_("You can submit a new version instead."),
         )
     sent = await api.unsubmit(session, version=await _find_version(session, assignment, submission))
-    return Effect(
-        _("Your request to unsubmit is saved and will sync automatically")
-        if sent.is_pending
-        else _("Unsubmitted")
-    )
+    return Effect(_(UNSUBMIT_PENDING) if sent.is_pending else _("Unsubmitted"))
 
 
 async def receipt(app: App, *, assignment: str, submission: str) -> Element:

@@ -34,7 +34,7 @@ from lms_desktop.web.elements import (
     storable_with_dates,
 )
 from lms_desktop.web.rich_text import external_link, render_content
-from lms_desktop.web.screen_cache import storable_badges
+from lms_desktop.web.screen_cache import showing_work, storable_badges
 from lms_desktop.web.screens import assignment, offline
 from lms_desktop.web.screens.due import list_received
 from lms_desktop.web.screens.files import FilesAddress, Origin, list_or_preview
@@ -76,7 +76,7 @@ async def show(app: App, course: int) -> Element:
         link_button(_("Grades"), link("course-grades", course), "grades"),
         link_button(_("Tutor"), link("tutor", course), "tutor"),
     )
-    return screen(
+    page = screen(
         content.title,
         content.description and storable(render_content(content.description, course)),
         storable(h("div.actions", shortcuts)),
@@ -85,6 +85,7 @@ async def show(app: App, course: int) -> Element:
         back=link("courses"),
         course=course,
     )
+    return showing_work(page, (item.status for item in plan.items if item.status is not None))
 
 
 def _plan_rows(plan: Plan, received: set[int | None], zone: str, *, is_copy: bool = False) -> Element:

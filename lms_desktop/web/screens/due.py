@@ -1,6 +1,7 @@
 """The first screen: what is due, new grades and announcements."""
 
 import asyncio
+from collections.abc import Callable
 
 from lms_desktop.client.audit.rejected_text import has_text, load_rejected_texts
 from lms_desktop.client.audit.rejections import RejectionNotice, clear_notice, load_author_notices
@@ -13,6 +14,15 @@ from lms_desktop.client.formatting import (
     now_ms,
 )
 from lms_desktop.client.grading.regrade_requests import list_recent_replies
+from lms_desktop.client.overview.student_notices import (
+    REGRADE_ANSWERED,
+    REPORT_CARD_READY,
+    WorkNews,
+    WorkNotice,
+    count_new_items,
+    describe_material,
+    list_work_notices,
+)
 from lms_desktop.client.paper.own_scripts import describe_return, list_new_scripts
 from lms_desktop.client.report_cards.own_cards import list_new_cards
 from lms_desktop.client.session import Session
@@ -27,6 +37,7 @@ from lms_desktop.school.courses.plan_items import ItemKind, list_plan_items
 from lms_desktop.school.deadlines import NO_DUE_DATE, DeadlineSource, has_passed, to_local
 from lms_desktop.school.discussions.listing import list_unread_topic_replies
 from lms_desktop.school.messages.threads import list_unread_replies
+from lms_desktop.school.submissions.partners import list_partner_withdrawals
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
     list_graded_assignments,
@@ -57,13 +68,12 @@ from lms_desktop.web.elements import (
     storable,
     storable_with_dates,
 )
-from lms_desktop.web.screen_cache import is_status_private
+from lms_desktop.web.screen_cache import is_status_private, showing_work
 from lms_desktop.web.screens.announcements import announcement_rows
 from lms_desktop.web.screens.discussions import unread_rows
 from lms_desktop.web.screens.messages import unread_row
 
-MAX_NEW_GRADES = 3
-MAX_NEW_MESSAGES = 3
+MAX_NEW_ENTRIES = 3
 
 
 async def show(app: App) -> Element:
@@ -71,8 +81,9 @@ async def show(app: App) -> Element:
     student = session.person.number
     now = now_ms()
     zone = session.zone
+    reasons = {upload.assignment: upload.error for upload in await app.uploads.list() if upload.failed}
     notices, overrides, received, courses, recent, replies = await asyncio.gather(
-        load_author_notices(session),
+        load_author_notices(session, reasons),
         load_overrides(session, CURRENT_COURSES),
         list_received(session),
         session.query(list_courses, student, scope=CURRENT_COURSES),
@@ -80,14 +91,16 @@ async def show(app: App) -> Element:
         session.query(list_unread_replies, student),
     )
     accommodations = overrides.accommodations
-    (cards, changed), outstanding, with_grades, topic_replies, quizzes, returned = await asyncio.gather(
-        asyncio.gather(list_new_cards(session), _list_changed(session, overrides)),
-        load_to_do(session, now, accommodations),
+    (cards, materials), coursework, with_grades, topic_replies, quizzes, returned = await asyncio.gather(
+        asyncio.gather(list_new_cards(session), session.query(list_unread_materials, student)),
+        _load_work(session, overrides, now),
         session.query(list_graded_assignments, student, accommodations, scope=CURRENT_COURSES),
         session.query(list_unread_topic_replies, student),
         _list_quizzes(session, {entry.course for entry in courses if not entry.archived}),
         _list_returned(session),
     )
+    statuses, outstanding, work_notices = coursework
+    news_of = {notice.status.assignment: notice.news for notice in work_notices}
     colours = {entry.course: course_class(entry.course, entry.content.colour) for entry in courses}
 
     def entry(
@@ -106,7 +119,8 @@ async def show(app: App) -> Element:
                 due = format_due(status.due, zone, now)
                 if status.reason is DeadlineSource.EXTENSION:
                     due += " " + _("(extended)")
-                badge = None if is_copy and is_status_private(status) else _badge(status, now, zone)
+                badges = _news_pill(news_of.get(status.assignment)), _badge(status, now, zone)
+                badge = None if is_copy and is_status_private(status) else badges
                 groups.setdefault(_period(status.due, now, zone), []).append(
                     entry(status, due, "quiz", badge, status.kind.has_attempts and pill(_("At school")))
                     if status.assignment in quizzes
@@ -122,21 +136,29 @@ async def show(app: App) -> Element:
         if status.has_unread_grade and status.assignment not in returned
     ]
     unread = announcement_rows(session, (item for item in recent if item.new))
-    ready = [row(_("Your report card is ready"), "", link("report-card", new.slot), "file") for new in cards]
+    ready = [row(_(REPORT_CARD_READY), "", link("report-card", new.slot), "file") for new in cards]
+    changed = [_notice_row(notice) for notice in work_notices if notice.news is not WorkNews.NEW]
+    changed += [
+        row(describe_material(each), each.course_title, link("material", each.material), "file")
+        for each in materials
+        if each.read is not None
+    ]
+    messages = [unread_row(reply) for reply in replies]
+    grades = [*returned.values(), *graded]
+    topics = unread_rows(topic_replies)
     news = [
-        *ready,
-        *map(unread_row, replies[:MAX_NEW_MESSAGES]),
-        *unread_rows(topic_replies)[:MAX_NEW_MESSAGES],
-        *list(returned.values())[:MAX_NEW_GRADES],
-        *graded[:MAX_NEW_GRADES],
         *changed,
+        *ready,
+        *_shortened(messages, "messages", lambda n: ngettext("{n} more message", "{n} more messages", n)),
+        *topics,
+        *_shortened(grades, "grades", lambda n: ngettext("{n} more new grade", "{n} more new grades", n)),
         *unread,
     ]
-    count = ngettext("{n} new item", "{n} new items", len(news)).format(n=len(news))
+    count = count_new_items(sum(map(len, (changed, ready, messages, topics, grades, unread))))
     earlier = rows(_("Announcements"), announcement_rows(session, (item for item in recent if not item.new)))
     more = link_button(_("All announcements"), link("announcements"), "comment")
     problems = [_rejection(notice) for notice in notices], storable(part("shell.unsent", "uploads"))
-    return screen(
+    page = screen(
         _("To do"),
         bool(news) and jump_button(count, "news", "corner"),
         storable(part("due.unsent_button", "uploads")),
@@ -150,6 +172,7 @@ async def show(app: App) -> Element:
         ),
         subtitle=format_full_date(now, zone),
     )
+    return showing_work(page, statuses)
 
 
 def format_notice_count(count: int) -> str:
@@ -198,7 +221,7 @@ async def _list_returned(session: Session) -> dict[int, Element]:
     scripts, replies = await asyncio.gather(list_new_scripts(session), list_recent_replies(session))
     entries = {}
     for reply in replies:
-        title = _("Your regrade request was answered: “{title}”").format(title=reply.title)
+        title = _(REGRADE_ANSWERED).format(title=reply.title)
         entries[reply.assignment] = row(title, reply.course_title, link("grade", reply.assignment), "grades")
     for script in scripts:
         href = link("grade", script.assignment)
@@ -206,25 +229,42 @@ async def _list_returned(session: Session) -> dict[int, Element]:
     return entries
 
 
-async def _list_changed(session: Session, overrides: Overrides) -> list[Element]:
-    """Return an entry for each assignment and material that has changed since the student opened it."""
+async def _load_work(
+    session: Session, overrides: Overrides, now: int
+) -> tuple[list[SubmissionStatusRow], list[SubmissionStatusRow], list[WorkNotice]]:
+    """Return all of the student's current assignments, those that are to do, and the notices about them."""
     student = session.person.number
-    assignments, statuses, materials = await asyncio.gather(
-        load_unread_assignments(session, overrides),
+    statuses, outstanding, unread, withdrawals = await asyncio.gather(
         session.query(list_student_statuses, student, overrides.accommodations, scope=CURRENT_COURSES),
-        session.query(list_unread_materials, student),
+        load_to_do(session, now, overrides.accommodations),
+        load_unread_assignments(session, overrides),
+        session.query(list_partner_withdrawals, student),
     )
-    entries = []
-    for unread in assignments.among(statuses):
-        if not unread.is_new:
-            status = unread.status
-            href = link("assignment", status.assignment)
-            entries.append(row(unread.heading, status.course_title, href, status.kind.wording.icon))
-    for material in materials:
-        if material.read is not None:
-            title = _("Updated material: “{title}”").format(title=material.content.title)
-            entries.append(row(title, material.course_title, link("material", material.material), "file"))
-    return entries
+    return (
+        statuses,
+        outstanding,
+        list_work_notices(unread.among(statuses), outstanding, withdrawals, session.zone),
+    )
+
+
+def _notice_row(notice: WorkNotice) -> Element:
+    status = notice.status
+    detail = f"{status.course_title}\n{notice.detail}".strip()
+    return row(notice.heading, detail, link("assignment", status.assignment), status.kind.wording.icon)
+
+
+def _news_pill(news: WorkNews | None) -> Element | None:
+    if news is WorkNews.NEW:
+        return pill(_("New"), "accent")
+    return pill(_("Updated"), "warning") if news is WorkNews.CHANGED else None
+
+
+def _shortened(entries: list[Element], route: str, describe: Callable[[int], str]) -> list[Element]:
+    """Replace the entries after the first `MAX_NEW_ENTRIES` with a link. `describe` gives its template."""
+    more = len(entries) - MAX_NEW_ENTRIES
+    if more <= 1:
+        return entries
+    return [*entries[:MAX_NEW_ENTRIES], row(describe(more).format(n=more), "", link(route), "chevron-right")]
 
 
 async def _list_quizzes(session: Session, courses: set[int]) -> set[int]:

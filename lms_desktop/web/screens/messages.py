@@ -8,6 +8,7 @@ from lms_desktop.client.errors import ClientError
 from lms_desktop.client.formatting import format_datetime, format_time_ago, now_ms
 from lms_desktop.client.messages import threads as api
 from lms_desktop.client.messages.threads import Post, PublishedAnswer, ThreadSummary
+from lms_desktop.client.overview.student_notices import describe_private_reply
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.messages.threads import ReplyRow, ThreadState, list_unread_replies
@@ -56,8 +57,7 @@ def unread_row(reply: ReplyRow) -> Element:
         title = reply.title
         href = link("class-answer", reply.course, reply.item)
     else:
-        template = _("{name} sent you a message") if reply.starts_thread else _("{name} replied")
-        title = template.format(name=reply.name)
+        title = describe_private_reply(reply)
         href = link("thread", reply.question)
     detail = joined(reply.course_title, reply.assignment_title)
     return row(title, detail, href, "inbox", pill(_("New"), "accent"))

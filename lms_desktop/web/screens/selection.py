@@ -5,15 +5,28 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
+from msgspec import structs
+
 from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
+from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.formatting import format_size
+from lms_desktop.client.submissions.form_labels import NOT_SUBMITTED
 from lms_desktop.client.submissions.receipts import load_arrival_receipt
-from lms_desktop.client.submissions.selection_messages import removal_messages, validation_messages
+from lms_desktop.client.submissions.selection_messages import (
+    MAX_REJECTED_SHOWN,
+    removal_messages,
+    validation_messages,
+)
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from lms_desktop.client.submissions.submit import PreparedSubmission, compare_with_assignment, new_selection
+from lms_desktop.client.submissions.submit import (
+    PreparedSubmission,
+    compare_with_assignment,
+    list_refusals,
+    new_selection,
+)
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import N_, _
-from lms_desktop.school.courses.assignments import RequiredFile
+from lms_desktop.school.courses.assignments import Assignment, RequiredFile
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (
     Content,
@@ -33,6 +46,7 @@ from lms_desktop.web.elements import (
 from lms_desktop.web.screens.files import IMAGE_TYPE, file_icon
 from lms_desktop.web.selections import DEFAULT_PDF_NAME, PhotoFormat, SelectedFile, StoredSelection
 from lms_desktop.web.uploads import missing_work_error
+from lms_desktop.wire import decode, encode
 
 _FORMATS: Final = {
     PhotoFormat.PDF: (N_("One PDF"), N_("Each image is one page, reduced and without its location.")),
@@ -167,6 +181,34 @@ async def set_format(app: App, *, assignment: str, name: str) -> Effect:
     return Effect()
 
 
+def encode_rules(content: Assignment) -> str:
+    """Encode what an assignment requires of files, so that a stored form can check them offline."""
+    return encode(structs.replace(content, text="", files=None)).hex()
+
+
+def list_problems(selection: StoredSelection | None, rules: str, *, has_answer: bool) -> list[str]:
+    """Return why the chosen files cannot be submitted. `rules` is from `encode_rules`, or ""."""
+    if selection is None:
+        return []
+    content = decode(Assignment, bytes.fromhex(rules)) if rules else None
+    return list_refusals(_check_results(selection), content, has_answer=has_answer)
+
+
+def _check_results(selection: StoredSelection) -> list[CheckedFile | InvalidFileError]:
+    return [
+        InvalidFileError(file.sources[0].problem)
+        if file.format is PhotoFormat.ORIGINAL and file.sources[0].problem
+        else file.checked
+        for file in selection.outgoing()
+    ]
+
+
+def problem_banners(problems: Sequence[str]) -> Element:
+    return h(
+        "div.group", (banner(text, "danger") for text in problems[:MAX_REJECTED_SHOWN]), data_announce=True
+    )
+
+
 async def warnings(app: App, *, assignment: str, has_box: bool = False) -> Element | None:
     """Run the app's checks on the chosen files. Without a connection, they run when the work is sent."""
     selection = (await app.selections.load_all()).get(int(assignment))
@@ -190,14 +232,8 @@ async def _compare(app: App, assignment: int, selection: StoredSelection | None)
     files.
     """
     session = await app.session()
-    results = [
-        InvalidFileError(file.sources[0].problem)
-        if file.format is PhotoFormat.ORIGINAL and file.sources[0].problem
-        else file.checked
-        for file in (selection.outgoing() if selection else ())
-    ]
     prepared, details = await asyncio.gather(
-        compare_with_assignment(session, assignment=assignment, results=results)
+        compare_with_assignment(session, assignment=assignment, results=_check_results(selection))
         if selection
         else new_selection(session, assignment=assignment),
         load_assignment_details(session, assignment=assignment),
@@ -224,10 +260,13 @@ def leftover_card(selection: StoredSelection, *, with_text: bool = False) -> Ele
         _("Delete from this device"), call("selection.discard", assignment=assignment), kind="danger"
     )
     submit = call("submission.submit_files", assignment=assignment, with_text=with_text)
+    problems = list_problems(selection, "", has_answer=with_text)
     return card(
         selection.title,
-        h("p", pill(_("Not submitted"), "danger"), " ", _("Your work is saved on this device.")),
-        h("div.actions", button(_("Submit"), submit, kind="primary")),
+        h("p", pill(_(NOT_SUBMITTED), "danger"), " ", _("Your work is saved on this device.")),
+        problem_banners(problems)
+        if problems
+        else h("div.actions", button(_("Submit"), submit, kind="primary")),
         disclosure(_("Files"), downloads, delete),
     )
 

@@ -1,4 +1,4 @@
-"""Routing, navigation, pairing, and what the page shows when it cannot reach the school."""
+"""Routing, navigation, and what the page shows when it cannot reach the school."""
 
 import contextlib
 import inspect
@@ -17,23 +17,19 @@ from lms_desktop.web.elements import (
     banner,
     button,
     call,
-    card,
-    disclosure,
     h,
     icon,
     link,
     not_found_error,
     part,
-    pill,
-    row,
-    rows,
     screen,
 )
-from lms_desktop.web.screen_cache import take_copy
+from lms_desktop.web.screen_cache import take_copy, take_versions
 from lms_desktop.web.screens import (
     announcements,
     assignment,
     courses,
+    device,
     discussions,
     due,
     files,
@@ -92,10 +88,11 @@ async def _build_and_store(app: App, route: str) -> Element:
         await app.screens.delete(link(route))
         await offline.discard(app, route)
         raise
+    versions = take_versions(content)
     copy = take_copy(content)
     if copy is not None and route.partition("/")[0] in STORED_ROUTES:
         copy = with_directions(copy, is_course_rtl=await _is_course_rtl(app, content))
-        await app.store_screen(link(route), copy)
+        await app.store_screen(link(route), copy, versions)
     return content
 
 
@@ -116,6 +113,10 @@ async def prefetch(app: App, *, is_unmetered: bool = False) -> None:
             routes = [address.removeprefix(link("")) for address in addresses[:MAX_PREFETCHED]]
             for route in routes:
                 await _recent_copy(app, route, ASSIGNMENT_MAX_AGE_S)
+            while app.screens.outdated:
+                await _recent_copy(
+                    app, app.screens.outdated.pop().removeprefix(link("")), ASSIGNMENT_MAX_AGE_S
+                )
             for route in routes:
                 if is_unmetered and not any(upload.sending for upload in await app.uploads.list()):
                     await offline.prefetch(app, route)
@@ -163,20 +164,8 @@ async def navigation(app: App) -> Element:
 
 
 async def unsent(app: App) -> Element | None:
-    """List the work that is only on this device. Needs no connection."""
-
-    def entry(title: str, assignment: int, detail: str) -> Element:
-        return row(
-            title, detail, link("assignment", assignment), "upload", pill(_("Not submitted"), "danger")
-        )
-
-    entries = []
-    for upload in await app.uploads.list():
-        state = upload.error or _("Keep this page open until it is sent.")
-        entries.append(entry(upload.title, upload.assignment, state))
-    for selection in (await app.selections.load_all()).values():
-        entries.append(entry(selection.title, selection.assignment, _("Not submitted yet")))
-    return rows(_("Saved on this device"), entries)
+    """Fill the part that stored copies of To do know by this name."""
+    return await device.list_unsent(app)
 
 
 async def failure(app: App, *, message: str, route: str | None = None) -> Element:
@@ -188,7 +177,7 @@ async def failure(app: App, *, message: str, route: str | None = None) -> Elemen
         _("Not available"),
         h("div.stack.unavailable", content),
         await _local_work(app, route),
-        route in ("", "device") and _sign_out(),
+        route in ("", "device") and (device.sign_out_card(), device.leftovers_part()),
         back=route and link(""),
     )
 
@@ -211,59 +200,6 @@ async def _local_work(app: App, route: str) -> Element | None:
 async def retry(app: App) -> Effect:
     app.wake()
     return Effect()
-
-
-async def unpaired(app: App, *, message: str, route: str) -> Element:
-    """Explain how to pair. `message` says why the device is not paired."""
-    steps = (
-        _("Sign in to LMS Desktop on a school computer."),
-        _("Open Settings, choose More and then Pair a device."),
-        _("Scan the QR code with this device, or paste the link below."),
-    )
-    address = h(
-        "input", name="link", inputmode="url", required=True, autocomplete="off", autocapitalize="off"
-    )
-    form = h(
-        "form.stack",
-        h("label.field", h("span", _("Pairing link")), address),
-        h("button.button.primary", _("Pair this device")),
-        action=call("pair"),
-    )
-    note = _(
-        "If the browser's data was cleared, pair again. Your submitted work and grades are safe at school."
-    )
-    return screen(
-        _("Pair this device"),
-        banner(message),
-        await _local_work(app, route),
-        card("", h("ol.steps", (h("li", step) for step in steps)), form),
-        h("p.muted", note),
-    )
-
-
-async def show_device(app: App) -> Element:
-    session = await app.session()
-    advice = _("Add this page to your home screen, so that the browser keeps your pairing and unsent work.")
-    return screen(
-        session.person.name,
-        card(
-            _("This device"),
-            h("p", _("Anyone who uses this browser can see your grades and submit work as you.")),
-            h("p", advice, " ", _("On an iPhone or iPad, it then needs a new pairing link from school.")),
-            h("p.muted", _("Times are in the school's time zone, {zone}.").format(zone=session.zone)),
-        ),
-        part("shell.unsent", "uploads"),
-        _sign_out(),
-        subtitle=session.school,
-    )
-
-
-def _sign_out() -> Element:
-    warning = _(
-        "Unsent work on this device will be deleted. To sign in again, you need a new code from school."
-    )
-    sign_out = button(_("Remove this device"), call("forget"), "sign-out", "danger")
-    return card("", disclosure(_("Sign out"), h("p", warning), h("div.actions", sign_out)))
 
 
 async def save_autosave(app: App, *, name: str, text: str) -> None:
@@ -301,6 +237,6 @@ ROUTES: Final[dict[str, Callable[..., Awaitable[Element]]]] = {
     "class-answer": messages.show_class_answer,
     "new-message": messages.show_new,
     "message": messages.show_form,
-    "device": show_device,
+    "device": device.show,
 }
 """The function for each address, as in #/course/12."""

@@ -33,7 +33,7 @@ from lms_desktop.web.elements import (
     text_field,
 )
 from lms_desktop.web.screens.answer import box_part, parse_version
-from lms_desktop.web.screens.selection import leftover_card, list_selection
+from lms_desktop.web.screens.selection import leftover_card, list_problems, list_selection, problem_banners
 from lms_desktop.web.selections import DEFAULT_PDF_NAME, FileSource, PhotoFormat, StoredSelection
 from lms_desktop.web.uploads import ChosenFile, UploadStatus
 
@@ -96,8 +96,16 @@ async def _unsubmitted_text(app: App, assignment: str) -> str:
     return "" if text.encode() in sent else text
 
 
-async def form(
-    app: App, *, assignment: str, title: str, pdf_name: str, inputs: str, submitted: str, can_reuse: bool
+async def form(  # noqa: PLR0913 - stored screens call it by these names
+    app: App,
+    *,
+    assignment: str,
+    title: str,
+    pdf_name: str,
+    inputs: str,
+    submitted: str,
+    can_reuse: bool,
+    rules: str = "",
 ) -> Element:
     """Build the form, or the status of work that waits to be sent.
 
@@ -105,6 +113,7 @@ async def form(
         inputs: The value of a `FormInputs`.
         submitted: The number of the student's latest version, or 0.
         can_reuse: The school can supply that version.
+        rules: See `selection.encode_rules`.
     """
     kind = FormInputs(inputs)
     key = {"assignment": assignment, "title": title, "pdf_name": pdf_name}
@@ -126,26 +135,55 @@ async def form(
     content: list[Content] = [has_box and box_part(assignment, submitted)]
     if text and not has_box:
         content.append(disclosure(_("Unsubmitted text"), h("p.verbatim", text)))
+    problems = []
     if kind is not FormInputs.TEXT:
-        content.append(await _files(app, key, selection, reuse if can_reuse else None, has_box=has_box))
+        problems = list_problems(selection, rules, has_answer=has_box)
+        content.append(await _files(app, key, selection, reuse if can_reuse else None))
+        if problems:
+            content.append(problem_banners(problems))
+        elif selection is not None or (has_box and can_reuse):
+            content.append(part("selection.warnings", "uploads", assignment=assignment, has_box=has_box))
     elif selection is not None:  # The assignment used to ask for files.
         content.append(leftover_card(selection))
-    if has_box or selection is not None:
+    if (has_box or selection is not None) and not problems:
         content.append(await _submit_controls(app, assignment, kind, has_box=has_box))
     return h(
         "form.stack",
         content,
-        action=call("submission.submit", assignment=assignment, title=title, inputs=inputs),
+        action=call("submission.submit", assignment=assignment, title=title, inputs=inputs, rules=rules),
+    )
+
+
+async def answer_form(app: App, *, assignment: str, title: str, can_reuse: bool) -> Element:
+    """Fill the part of a screen that 0.5.0 stored for a text assignment."""
+    inputs = FormInputs.TEXT.value
+    return await form(
+        app,
+        assignment=assignment,
+        title=title,
+        pdf_name="",
+        inputs=inputs,
+        submitted="0",
+        can_reuse=can_reuse,
+    )
+
+
+async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool, pdf_name: str) -> Element:
+    """Fill the part of a screen that 0.5.0 stored for a file assignment."""
+    inputs = FormInputs.REQUIRED_FILES.value
+    return await form(
+        app,
+        assignment=assignment,
+        title=title,
+        pdf_name=pdf_name,
+        inputs=inputs,
+        submitted="0",
+        can_reuse=can_reuse,
     )
 
 
 async def _files(
-    app: App,
-    key: dict[str, str],
-    selection: StoredSelection | None,
-    reuse: dict[str, object] | None,
-    *,
-    has_box: bool,
+    app: App, key: dict[str, str], selection: StoredSelection | None, reuse: dict[str, object] | None
 ) -> Content:
     def picker(text: str, symbol: str, **attrs: object) -> Element:
         action = call("submission.add_files", is_from_camera="capture" in attrs, **key)
@@ -163,8 +201,6 @@ async def _files(
         content.append(button(_("Add the files of your last version"), reuse, kind="quiet"))
     if selection is not None:
         content.append(await list_selection(app, selection))
-    if selection is not None or (has_box and reuse is not None):
-        content.append(part("selection.warnings", "uploads", assignment=key["assignment"], has_box=has_box))
     return content
 
 
@@ -194,21 +230,26 @@ async def add_files(
     return Effect()
 
 
-async def submit(
+async def submit(  # noqa: PLR0913 - the page passes each of the form's fields by name
     app: App,
     *,
     assignment: str,
     title: str,
     inputs: str,
+    rules: str = "",
     text: str | None = None,
     seen: str | None = None,
     note: str | None = None,
 ) -> Effect:
     """Queue the typed answer and the chosen files as one submission. `text` is None without a box."""
+    takes_files = FormInputs(inputs) is not FormInputs.TEXT
+    selection = await _selection(app, assignment) if takes_files else None
+    # Submit may have been pressed while a file was still being added.
+    if problems := list_problems(selection, rules, has_answer=bool(text and text.strip())):
+        raise InvalidInputError(problems[0])
     if text is None:
         return await submit_files(app, assignment=assignment, note=note)
-    takes_files = FormInputs(inputs) is not FormInputs.TEXT
-    has_files = takes_files and await _selection(app, assignment) is not None
+    has_files = selection is not None
     if await _uploads(app, assignment):  # Another tab has just submitted.
         return Effect()
     if text.strip() or not has_files:
@@ -330,7 +371,7 @@ async def leftovers(app: App, *, assignment: str) -> Element:
     uploads = [card(upload.title, _status(upload, None)) for upload in await _uploads(app, assignment)]
     selection = await _selection(app, assignment)
     files = leftover_card(selection, with_text=bool(text.strip())) if selection else None
-    return h("div.stack", uploads, files, text and card(_("Not submitted"), h("p.verbatim", text)))
+    return h("div.stack", uploads, files, text and card(_(form_labels.NOT_SUBMITTED), h("p.verbatim", text)))
 
 
 def _status(upload: UploadStatus, edit: dict[str, object] | None) -> Element:
@@ -349,7 +390,7 @@ def _status(upload: UploadStatus, edit: dict[str, object] | None) -> Element:
     retry_button = button(_("Try again"), call("submission.retry", upload=upload.id), kind="primary")
     return h(
         "div.stack.unsent",
-        h("p", pill(_("Not submitted"), "danger"), " ", advice, data_announce=True),
+        h("p", pill(_(form_labels.NOT_SUBMITTED), "danger"), " ", advice, data_announce=True),
         banner(upload.error, "danger"),
         upload.sending
         and h("progress", value=upload.done, max=upload.total or 1, aria_label=_("Submitting")),

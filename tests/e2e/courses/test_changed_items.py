@@ -61,7 +61,23 @@ async def test_many_edits_give_one_notification_that_names_the_due_date(classroo
     (last,) = await load_inbox(student)
     assert (last.key, last.number) == (first.key, classroom.assignment)
     assert await headings(student) == ["Due date changed:"]
+    assert last.detail.startswith("Now due to")
+    assert last.detail.endswith("Changed: instructions.")
     await read_everything(student)
+
+
+@async_test
+async def test_unopened_work_announces_a_moved_date_and_an_extension(classroom):
+    student, classmate = classroom.students
+    await edit(classroom, classroom.assignment, text="Write less.")
+    assert await headings(student) == ["New assignment:"]
+    await edit(classroom, classroom.assignment, due=await student.now_ms() + DAY_MS // 2)
+    await edit(classroom, classroom.assignment, text="Write more.")
+    await extend(classroom, student, 2)
+    assert await headings(classmate) == ["Due date changed:"]
+    assert await headings(student) == ["Extension:"]
+    await read_everything(student)
+    await read_everything(classmate)
 
 
 @async_test

@@ -410,6 +410,11 @@ def test_malformed_work_is_reported_but_not_kept(room: Room, change: dict[str, o
     assert [row.is_kept for row in room.own()] == [False]
 
 
+def test_unsent_work_can_name_the_closing_as_its_reason(room: Room) -> None:
+    room.accept(room.ann, UnsentWorkReport(room.assignment, room.work.queued_at, is_closed=True))
+    assert [row.code for row in room.own()] == [Outcome.ASSIGNMENT_CLOSED]
+
+
 def test_unsent_work_is_reported_until_it_is_submitted_or_erased(room: Room) -> None:
     report = UnsentWorkReport(room.assignment, room.work.queued_at)
     room.accept(room.ann, report)

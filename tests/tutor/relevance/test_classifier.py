@@ -281,3 +281,21 @@ def test_background_vectors_are_up_to_date(encoder: Encoder) -> None:
     fresh = encoder.encode_queries(read_resource_lines("background.txt"))
     assert stored.shape == fresh.shape
     assert float((fresh * stored).sum(axis=1).min()) > 0.99  # int8 rounding differs between CPUs
+
+
+@pytest.mark.parametrize(
+    ("text", "is_lookup"),
+    [
+        ("When is A Reef in Trouble due?", True),
+        ("whats the deadline for a reef in trouble", True),
+        ("When is Coral bleaching due?", True),
+        ("Why is a reef in trouble?", False),
+        ("When does coral bleaching happen?", False),
+        ("What is coral bleaching due to?", False),
+    ],
+)
+def test_an_assignments_title_does_not_hide_a_question_about_its_due_date(
+    courses, background, text, is_lookup
+):
+    classifier = RelevanceClassifier(courses["marine"], background, ["A Reef in Trouble", "Coral bleaching"])
+    assert (decide(classifier, text).reason == RelevanceReason.DUE) == is_lookup
