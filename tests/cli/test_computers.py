@@ -97,7 +97,8 @@ def test_a_dead_storage_computer_is_reported_and_replaced(
 
     assert shell.run_without_writes("computers remove c --dry-run")["changed"]
     removed = [{"id": old_id, "name": "C"}]
-    assert shell.run("computers remove c") == {"changed": True, "removed": removed, "warnings": []}
+    warnings = ["With fewer than three storage computers left, one failure can stop syncing."]
+    assert shell.run("computers remove c") == {"changed": True, "removed": removed, "warnings": warnings}
     assert shell.run_without_writes("computers remove C") == {"changed": False, "removed": [], "warnings": []}
     shell.run("computers set C --storage on", status=3)
     with new_computer(shell, "new", "C") as successor:

@@ -14,6 +14,7 @@ from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.machines.lab_health import (
     MAX_NAMES_IN_FINDING,
+    SAFE_STORAGE_NODES,
     VOTER_ROLES,
     Lab,
     LabArea,
@@ -182,6 +183,9 @@ class MachinesOverview:
                 _("These were GPU hosts, but their new entries are not: {names}."),
             ),
         ]
+        loses_storage = any(row.storage_node and row not in old for row in leaving)
+        if loses_storage and sum(row.storage_node for row in successors) < SAFE_STORAGE_NODES:
+            warnings.append(_("With fewer than three storage computers left, one failure can stop syncing."))
         for row in leaving:
             if row.gpu_host and row not in old:
                 warnings.append(_("{name} is a GPU host. Its tutor will stop.").format(name=row.name))

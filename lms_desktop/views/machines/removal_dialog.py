@@ -48,12 +48,12 @@ class RemovalDialog(Dialog):
         self._precheck = precheck
         self._action = action
         holds_files = overview.may_hold_files(machine)
-        verifying = _("The other storage computers first read all their files, which can take a long time.")
+        verifying = _("The other storage computers first verify their files, which can take a long time.")
         text = f"{prompt.message} {verifying}" if holds_files else prompt.message
         self.setAccessibleDescription(text)
         skip = _("S&kip the checks")
         self.force = named(QCheckBox(skip), f"{name}.force", skip)
-        hint = label(_("Do this at once if the computer was stolen. Work may be lost."), "small", wrap=True)
+        hint = label(_("Skip them only if the computer was stolen. Work may be lost."), "small", wrap=True)
         force_field = wrap_layout(vbox(self.force, hint, gap=2))
         self._bar = named(QProgressBar(), f"{name}.progress", _("Progress"))
         self._bar.setTextVisible(False)

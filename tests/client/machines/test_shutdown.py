@@ -67,6 +67,16 @@ def storage_computers(count: int, voters: int) -> list[MachineInfo]:
     ]
 
 
+def test_a_removal_warns_if_the_school_would_no_longer_survive_a_failure() -> None:
+    storage = storage_computers(4, voters=3)
+    workstation = replace(machine("PC-9"), machine=9)
+    overview = MachinesOverview((*storage, workstation), (), STATUS)
+    assert overview.loss_warnings([storage[3], workstation]) == []
+    (warning,) = overview.loss_warnings(storage[2:])
+    assert "one failure can stop syncing" in warning
+    assert MachinesOverview((storage[0], workstation), (), STATUS).loss_warnings([workstation]) == []
+
+
 def safe_ones(*machines: MachineInfo) -> list[int]:
     overview = MachinesOverview(machines, (), STATUS)
     return [row.machine for row in machines if check_machine_shutdown(row, overview).safe]
