@@ -92,13 +92,15 @@ class GradeImportDialog(Dialog):
         self._preview = preview
         count = len(preview.changes)
         text = ngettext("{n} grade will change", "{n} grades will change", count).format(n=count)
+        if preview.problems:
+            text += "; " + _("skipped because of a problem: {n}").format(n=len(preview.problems))
         if preview.absent:
             text += "; " + _("not in the file: {n}").format(n=preview.absent)
         scales = [preview.scale] if preview.scale else []
         questions = list_questions(scales)
         if count and not scales:
             questions.append(_("Otherwise only the feedback is imported."))
-        tone = "accent" if count and not questions else "warning"
+        tone = "accent" if count and not (questions or preview.problems) else "warning"
         self.summary.set_message(" ".join((*questions, f"{text}.")), tone)
         self.lines.set_rows(map(_preview_row, preview.lines))
         self.submit_button.setEnabled(count > 0)

@@ -655,7 +655,7 @@ def test_grades_round_trip_through_csv(grader: Actor, scenario: GradingScenario,
     trigger_with_file(grader, "import_csv", path)
     dialog: Any = grader.dialog("grade_import")
     grader.wait_until(lambda: dialog.lines.rows)
-    assert "1 grade will change." in dialog.summary.text()
+    assert "1 grade will change; skipped because of a problem: 1." in dialog.summary.text()
     assert [row.status for row in dialog.lines.rows] == ["skipped", "ready", "unchanged"]
     grader.press("grade_import.ok", settle=False)
     grader.wait_until_closed("grade_import")

@@ -178,6 +178,16 @@ class GradeImportPlan:
         """The lines that would be written."""
         return tuple(line for line in self.lines if line.state is ImportState.CHANGE)
 
+    @property
+    def problems(self) -> tuple[ImportLine, ...]:
+        """The lines that cannot be imported. A row that the sheet leaves out is not a problem."""
+        return tuple(
+            line
+            for line in self.lines
+            if line.state in (ImportState.STALE, ImportState.REJECTED)
+            and line.line not in self.sheet.left_out
+        )
+
 
 class GradeImportFile:
     """A file of grades for one assignment. Creating and planning block.
