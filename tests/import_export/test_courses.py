@@ -145,6 +145,7 @@ def test_a_practice_quiz_cannot_reveal_a_graded_question(read: Read) -> None:
     backup.add("quiz", "Rehearsal", quiz_slots(3, 99), grade=0, reviewrightanswer=4352)
     quiz = find(read(backup.finish()), "Rehearsal")
     assert "reveal answers" in quiz.draft_reason
+    assert quiz.with_notes("Text colours were removed.").report_row.notes[0] == quiz.draft_reason
     assert quiz.notes == ("Questions left out as missing, repeated or unsupported: 1.",)
 
 

@@ -119,7 +119,8 @@ class CourseItem(Struct, frozen=True, omit_defaults=True):
         """The item's line in the import preview: its title, kind, status and notes."""
         status = _status(self.is_skipped, self.notes)
         reasons = (self.draft_reason,) if self.draft_reason and not self.is_skipped else ()
-        return ImportRow((self.title, _(_KIND_LABELS[self.kind])), status, self.notes + reasons)
+        # The reason comes first, because the preview's row cuts long notes off.
+        return ImportRow((self.title, _(_KIND_LABELS[self.kind])), status, reasons + self.notes)
 
     def with_notes(self, *notes: str) -> "CourseItem":
         return replace(self, notes=tuple(dict.fromkeys((*self.notes, *notes))))

@@ -311,7 +311,7 @@ async def test_a_practice_quiz_cannot_reveal_a_quiz_that_the_course_has(
     await job.run(ImportOptions(as_drafts=False))
     (quiz,) = (item for item in (await load_plan(omar, course)).items if item.title == "Rehearsal")
     assert not quiz.record
-    assert "reveal answers" in row.notes[-1]
+    assert "reveal answers" in row.notes[0]
 
 
 @async_test
