@@ -45,6 +45,10 @@ def test_resetting_staff_warns_and_takes_the_passphrase_but_no_pin(ines: Actor) 
     ines.wait_for_text("1 unused invitation that they created will be cancelled")
     assert "invitation for Mia" in ines.find("reset.recent").rows.rows[0].message
     ines.press("reset.ok", settle=False)
+    ines.press("reauthenticate.ok", settle=False)
+    banner = ines.dialog("reauthenticate").error_banner
+    ines.wait_until(banner.text)
+    assert banner.text() == "Enter your passphrase to continue."
     ines.type("reauthenticate.passphrase", "2749")
     ines.press("reauthenticate.ok", settle=False)
     ines.wait_for_text("Incorrect passphrase")
