@@ -248,10 +248,8 @@ class RegradeDialog(Dialog):
             None,
             role="inset",
         )
-        self.add(
-            hbox(before, after, gap=12),
-            label(_("The previous grade stays in the grade history."), "muted", wrap=True),
-        )
+        hint = _("The student will still see the previous points, but not the previous feedback.")
+        self.add(hbox(before, after, gap=12), label(hint, "muted", wrap=True))
         self.add(script_update_banner(student))
         effects = ChangesTable("correction.changes")
         self.add(effects)
