@@ -44,7 +44,10 @@ class GpuHostDialog(Dialog):
         )
         self.gets_model.setChecked(True)
         details = gpu_hosts.describe_download(self._session)
-        self.add(label(text, wrap=True), self.gets_model, label(details, "muted", wrap=True))
+        details_label = label(details, "muted", wrap=True)
+        declined = _("Nothing is downloaded. Without a language model, the tutor only quotes the course.")
+        self.gets_model.toggled.connect(lambda is_on: details_label.setText(details if is_on else declined))
+        self.add(label(text, wrap=True), self.gets_model, details_label)
         self.gets_model.setVisible(self._can_give_model)
         self.setAccessibleDescription(f"{text} {details}")
         self.on_submit = self._save

@@ -224,6 +224,7 @@ def test_an_earlier_host_is_offered_a_model_until_the_administrator_decides(open
     dialog = ines.dialog("machines.gpu_ask")
     assert "1.9 GB" in ines.visible_text(dialog)
     dialog.gets_model.click()
+    assert "1.9 GB" not in ines.visible_text(dialog)
     ines.press("machines.gpu_ask.ok", settle=False)
     ines.reauthenticate()
     ines.wait_until(lambda: "has no language model" not in ines.visible_text())
