@@ -325,8 +325,9 @@ class SyncStatusDialog(Dialog):
         self._table.hide()
         self._hint.hide()
         self._local_work_banner = Banner("", "warning")
-        self.add(self._hint, self._table, self._empty)
-        self.add_status(self._local_work_banner, self._rejected_banner, self._offline_banner)
+        # In the body, because it is all that the dialog shows while only autosaves are waiting.
+        self.add(self._local_work_banner, self._hint, self._table, self._empty)
+        self.add_status(self._rejected_banner, self._offline_banner)
         self._timer = QTimer(self, interval=POLL_INTERVAL_MS)
         self._timer.timeout.connect(self._refresh)
         self._timer.start()
