@@ -1,10 +1,11 @@
 """Lets a test watch and drive nodes of several releases with this build's client."""
 
-from contextlib import AbstractContextManager
+from contextlib import contextmanager
 from unittest.mock import patch
 
 from msgspec.structs import replace
 
+from lms_desktop.cli import verify
 from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.demo import nodes
 from lms_desktop.protocol.local import VERSION, Hello
@@ -28,6 +29,11 @@ class AnyReleaseClient(NodeClient):
         super()._send(connection, pending)
 
 
-def links_follow_releases() -> AbstractContextManager[object]:
-    """Give an `AnyReleaseClient` to each `DemoNode` that the block creates. Other apps keep their release."""
-    return patch.object(nodes, "NodeClient", AnyReleaseClient)
+@contextmanager
+def links_follow_releases():
+    """Give an `AnyReleaseClient` to `verify` and to each new `DemoNode`. Other apps keep their release."""
+    with (
+        patch.object(nodes, "NodeClient", AnyReleaseClient),
+        patch.object(verify, "NodeClient", AnyReleaseClient),
+    ):
+        yield

@@ -8,7 +8,6 @@ import shutil
 import sqlite3
 from contextlib import closing
 from pathlib import Path
-from unittest.mock import patch
 
 import pytest
 
@@ -31,7 +30,6 @@ from lms_desktop.trust.devices import DeviceKey
 from tests.e2e.lab import read_single_file
 from tests.support.polling import eventually
 from tests.support.recovery.backups import restore_latest
-from tests.upgrade.any_release import AnyReleaseClient
 from tests.upgrade.golden.opening import another_computer, assert_exports, unpack
 from tests.upgrade.golden.release import (
     ARCHIVE_FILE,
@@ -50,12 +48,11 @@ async def assert_unchanged(node: DemoNode, golden: GoldenSchool) -> None:
     await wait_for_voters((node,))
     seen = await observe(node, golden)
     assert {key: seen.get(key) for key in golden.seen} == golden.seen
-    with patch.object(verify, "NodeClient", AnyReleaseClient):  # The command is updated with its node.
-        for document in (node.folder.parent / "documents").iterdir():
-            assert (
-                await asyncio.to_thread(verify.main, [str(document), "--data", str(node.data)])
-                == verify.EXIT_VALID
-            )
+    for document in (node.folder.parent / "documents").iterdir():
+        assert (
+            await asyncio.to_thread(verify.main, [str(document), "--data", str(node.data)])
+            == verify.EXIT_VALID
+        )
     assert not [active for active in (await node.status()).alarms if active.alarm.suggests_corruption]
     assert not list(node.folder.rglob("*.damaged*"))
 

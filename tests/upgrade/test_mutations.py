@@ -38,7 +38,7 @@ FAULTS = {
     "changed rounding": ("assessment/items.py", VECTORS, " + Fraction(1, 2)", ""),
     "changed rescale": ("assessment/scaling.py", VECTORS, "numerator + self.denominator)", "numerator)"),
     "changed dropped grades": ("assessment/totals.py", VECTORS, "surpluses[:-1]", "surpluses"),
-    "changed term membership": ("client/gradebook/book.py", VECTORS, "day and term.contains(day)", "day"),
+    "changed term membership": ("client/gradebook/book.py", VECTORS, " and term.contains(due_day)", ""),
     "changed skipped days": ("assessment/grading_scheme.py", VECTORS, "<= holiday.last", "< holiday.last"),
     "changed bubbles": ("assessment/paper/responses.py", VECTORS, " or len(scans) > 1", ""),
     "late day starts early": (*LATENESS, "(submitted - end_of_minute(due))", "(submitted - due)"),

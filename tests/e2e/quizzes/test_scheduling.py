@@ -409,7 +409,7 @@ async def test_recovery_restores_an_unpublished_and_rescheduled_quiz(tmp_path: P
             await bank.change({next(iter(bank.items)): AMMONIA})
             number = await publish_quiz_draft(bank, SLOT, draft, publish_at=await staff.now_ms())
             await eventually(lambda: staff.query(get_assignment, number))
-        own = await wait_for_lost_changes(staff, 8)
+        own = await wait_for_lost_changes(staff, 7)
         assert await restorer.restore_changes(staff, own, resubmission_s=WAIT_S) == {}
         assert await take(staff, classroom.students[0], number, "NH3") == (AMMONIA.text, 100)
 

@@ -52,10 +52,15 @@ def _ratio(text: str) -> tuple[int, int] | None:
     return None if points is None or maximum is None else (points, maximum)
 
 
-def _view(book: Gradebook, line: GradebookLine) -> View:
+def _work_for_others(book: Gradebook, line: GradebookLine) -> dict[str, None]:
+    """The oracle has these items without a grade, and the student does not see them."""
     cells = zip(book.items, line.cells, strict=False)
-    for_others = {item.title: None for item, cell in cells if not cell.status.is_listed}
-    grades = for_others | {row.item.title: _ratio(row.score) for row in explain_items(book, line)}
+    return {item.title: None for item, cell in cells if not cell.status.is_listed}
+
+
+def _view(book: Gradebook, line: GradebookLine) -> View:
+    explained = {row.item.title: _ratio(row.score) for row in explain_items(book, line)}
+    grades = _work_for_others(book, line) | explained
     terms = {term.name: period_results(book, term.id)[line.student].percent for term in book.terms}
     return View(grades, line.percent, _present(terms))
 
@@ -199,6 +204,9 @@ async def check_documents(
         for title, score in re.findall(r"(\w+)\s+(\S+ / \S+)", page)
         if title in predicted.grades
     }
+    for_others = _work_for_others(book, line)
+    assert not for_others.keys() & printed.keys()
+    printed |= for_others
     expect("signed report", View(printed, _number(dict(report.summary)["Total"]), terms), predicted)
 
 
