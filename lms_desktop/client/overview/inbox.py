@@ -467,15 +467,15 @@ async def _later_grade_items(session: Session) -> list[InboxItem]:
         for course_id, rows in by_page.items():
             first = rows[0]
             kind = InboxKind.LATER_GRADE if first.is_own else InboxKind.LATER_CLASS_GRADE
-            released = max(row.released for row in rows)
+            changed_at = max(row.changed_at for row in rows)
             names = summarize_names([row.name for row in rows])
             items.append(
                 InboxItem(
                     kind,
-                    (kind, later.course_id, course_id, later.term.id, released),
+                    (kind, later.course_id, course_id, later.term.id, changed_at),
                     title.format(course=first.title, term=later.term.name, names=names),
                     first.title if first.is_own else first.class_title,
-                    released,
+                    changed_at,
                     later.term.id,
                     course_id,
                 )

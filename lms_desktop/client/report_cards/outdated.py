@@ -14,6 +14,7 @@ from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.gradebook.loading import GradebookLoader
 from lms_desktop.client.report_cards.class_cards import CardLine, CardSheet
 from lms_desktop.client.report_cards.issuing import load_term_sheet
+from lms_desktop.client.report_cards.later_grades import load_later_students
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.gradebook.gradebook import CourseScheme, list_manual_grades
@@ -54,7 +55,8 @@ async def _find_changed(
                 line.student for line in grades.lines if grades.changes(line) or grades.late_changes(line)
             }
     changes = await _list_changes(session, sheet, course_id, tuple(issued_at))
-    return {student for student, time in changes if time and time > issued_at[student]}
+    students = {student for student, time in changes if time and time > issued_at[student]}
+    return students | await load_later_students(session, course_id, sheet.term)  # Signing ends their notice.
 
 
 async def _list_changes(

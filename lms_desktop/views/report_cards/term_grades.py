@@ -14,7 +14,6 @@ from lms_desktop.client.report_cards import issuing
 from lms_desktop.client.report_cards.card_table import report_mark
 from lms_desktop.client.report_cards.figures import load_report_terms
 from lms_desktop.client.report_cards.issuing import IssueState, TermLine, TermSheet
-from lms_desktop.client.report_cards.later_grades import load_later_grades
 from lms_desktop.client.report_cards.marks import convert_total
 from lms_desktop.client.report_cards.unresolved import UnresolvedWork
 from lms_desktop.client.report_cards.wording import (
@@ -234,24 +233,15 @@ class TermGradesPage(Page):
         self._show_edits()
         if drafts is None:
             self._editor.save()  # Text that an earlier visit could not send.
-        await self._load_later_grades()
+        self._show_later_grades()
 
-    async def _load_later_grades(self) -> None:
-        students = {
-            row.student
-            for later in await load_later_grades(self.session, self._route.key)
-            for row in later.students
-            if later.term.id == self.sheet.term.id
-        }
-        self._later_lines = [line for line in self.sheet.lines if line.student in students]
+    def _show_later_grades(self) -> None:
+        self._later_lines = [line for line in self.sheet.lines if line.student in self.sheet.later_students]
         if self.sheet.is_closed:
-            text = _(
-                "Grades were released after these term grades were issued: {names}. Correct or keep them."
-            )
+            text = _("Grades changed after these term grades were issued: {names}. Correct or keep them.")
         else:
             text = _(
-                "Grades were released after these term grades were issued: {names}. Issue them again, or "
-                "keep them."
+                "Grades changed after these term grades were issued: {names}. Issue them again, or keep them."
             )
         names = summarize_names([line.tutee.name for line in self._later_lines])
         self._later.set_message(text.format(names=names) if self._later_lines else "", "warning")

@@ -1,21 +1,26 @@
 """A grade that arrives after its term grade was issued reaches both teachers, until one of them acts."""
 
+from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme, ScaleStep
 from lms_desktop.client.courses.course import add_assignment
+from lms_desktop.client.courses.extensions import set_exemption
+from lms_desktop.client.courses.scheme import save_item_rule
 from lms_desktop.client.grading.release.regrading import regrade
 from lms_desktop.client.overview.inbox import InboxKind, load_inbox
 from lms_desktop.client.report_cards import issuing
 from lms_desktop.client.report_cards.class_cards import CardState
 from lms_desktop.client.report_cards.closing import close_terms
 from lms_desktop.client.report_cards.figures import term_end
-from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.assignments import Assignment, AssignmentArchive
 from lms_desktop.school.deadlines import DAY
 from tests.e2e.report_cards.year import start_year
 from tests.support.async_tests import async_test
+from tests.support.grades.gradebook import edit, set_scheme
 from tests.support.paper.returned_scripts import release_grade
 from tests.support.paper.script_grading import grading_row
 from tests.support.recovery.drills import settle
 
 BOTH = [[InboxKind.LATER_GRADE], [InboxKind.LATER_CLASS_GRADE]]
+SCALED = GradingScheme(scale=(ScaleStep("F", 0),))
 
 
 async def critical_notices(year):
@@ -95,4 +100,66 @@ async def test_the_next_terms_grades_are_no_notice(classroom):
     content = Assignment("Later", "", None, term_end(year.terms[1], staff.zone) - DAY, staff.zone, 2000)
     later = (await add_assignment(staff, course=classroom.course, content=content)).record_id
     await release_grade(staff, later, classroom.students[0].person.number, 500)
+    await save_item_rule(staff, classroom.course, GradeItemRule(later, extra_credit=True))
+    await edit(classroom, later, points=1000, rescale=False)
+    await excuse(classroom, later)
+    await edit(classroom, classroom.assignment, title="Renamed")
     assert await critical_notices(year) == [[], []]
+
+
+async def excuse(room, assignment):
+    students = [room.students[0].person.number]
+    await set_exemption(room.instructor, assignment=assignment, students=students, exempt=True, reason="Ill")
+
+
+@async_test
+async def test_an_excusal_reaches_the_teacher_although_the_card_is_signed_without_it(classroom):
+    year = await start_year(classroom)
+    await year.issue()
+    await excuse(classroom, classroom.assignment)
+    await year.release()
+    await close_terms(classroom.admin, [year.term])
+    assert await critical_notices(year) == [[InboxKind.LATER_GRADE], []], (
+        "only the course's staff can read it"
+    )
+
+    sheet = await year.grades()
+    assert [bool(sheet.late_changes(line)) for line in sheet.lines] == [True, False]
+    await issuing.correct_grade(classroom.instructor, sheet, sheet.lines[0], reason="Excused", grade="")
+    assert await critical_notices(year) == [[], [InboxKind.CORRECTED_CARD]]
+
+
+@async_test
+async def test_a_change_to_how_the_terms_work_counts_reaches_both_teachers(classroom):
+    year = await start_year(classroom)
+    staff = classroom.instructor
+    await year.issue()
+    for change in (
+        lambda: set_scheme(classroom, SCALED),
+        lambda: edit(classroom, classroom.assignment, points=4000, rescale=False),
+        lambda: staff.send(AssignmentArchive(classroom.assignment, True), label=""),
+    ):
+        await change()
+        assert await critical_notices(year) == BOTH
+        sheet = await year.grades()
+        await issuing.keep_grades(staff, sheet, sheet.lines)
+        assert await critical_notices(year) == [[], []]
+
+
+@async_test
+async def test_in_a_closed_term_only_settings_from_before_the_closing_are_a_notice(classroom, laptop):
+    year = await start_year(classroom)
+    await year.issue()
+    await laptop.leave()
+    rule = GradeItemRule(classroom.assignment, category=None)
+    await save_item_rule(await laptop.restart_offline(), classroom.course, rule)
+    laptop.node.stop()
+    await classroom.school.nodes[0].restart()
+    await settle(classroom.school.nodes[0])
+    await year.release()
+    await close_terms(classroom.admin, [year.term])
+    await edit(classroom, classroom.assignment, points=4000, rescale=False)
+    assert await critical_notices(year) == [[], []]
+
+    await laptop.sync()
+    assert await critical_notices(year) == BOTH

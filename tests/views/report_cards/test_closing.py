@@ -124,7 +124,7 @@ def test_a_later_grade_leads_to_the_term_grades_where_it_can_be_kept(open_app) -
 
     omar.wait_until(notices)
     go(omar, route_for_item(notices()[0], end.staff.person.role))
-    omar.wait_for_text("Grades were released after these term grades were issued")
+    omar.wait_for_text("Grades changed after these term grades were issued")
     omar.press("term_grades.keep")
     omar.press("term_grades.keep_ask.ok")
     omar.wait_until(lambda: not notices() and "were released after" not in omar.visible_text())
