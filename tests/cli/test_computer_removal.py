@@ -56,3 +56,18 @@ def test_the_others_copy_what_they_have_lost_before_a_storage_role_ends(shell, c
     until(lambda: [read_chunks(first), read_chunks(second)] == intact)
     main(["computers", "list", "--prometheus"])
     assert 'lms_desktop_last_check_timestamp_seconds{check="file_contents"} 0' in capsys.readouterr().out
+
+
+def test_a_file_that_no_computer_has_is_not_worth_waiting_for(shell):
+    asyncio.run(submit_large_file(shell.room))
+    wait_until_copied(shell)
+    for node in shell.room.school.nodes:
+        delete_chunks(node)
+
+    for _attempt in ("finds the loss", "knows of it"):
+        message = shell.run("computers set C --storage off", status=3)["error"]["message"]
+        assert "every storage computer that is on, including C" in message
+        assert "Repair the school" in message
+        until(
+            lambda: not any(row["has_all_files"] for row in shell.run("computers list", user="")["computers"])
+        )

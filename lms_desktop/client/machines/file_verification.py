@@ -10,7 +10,7 @@ from typing import Final
 
 from lms_desktop.client.batch import require_online
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.machines.machines import MachinesOverview
+from lms_desktop.client.machines.machines import MachinesOverview, describe_lost_files
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import MAX_VERIFIED_BLOBS, ListAutosavedBlobs, MachineInfo, VerifyBlobs
@@ -44,11 +44,13 @@ async def require_files_elsewhere(
     holders = [row for row in leaving if overview.may_hold_files(row)]
     if not holders:
         return
-    for warning in map(overview.files_warning, holders):
-        if warning:
-            raise UnverifiedFilesError(warning)
-    await require_online(session)
     remaining = tuple(overview.online_storage - {row.machine for row in leaving})
+    warning = next(filter(None, map(overview.files_warning, holders)), "")
+    # If those that leave lack files too, only reading them shows whether there is anything to wait for.
+    may_be_lost = bool(remaining) and all(row.online and not row.has_all_files for row in holders)
+    if warning and not may_be_lost:
+        raise UnverifiedFilesError(warning)
+    await require_online(session)
     verifier = _Verifier(session, remaining)
     lacking = await verifier.find_lacking(await _list_files(session), on_progress)
     fruitless = 0
@@ -59,20 +61,45 @@ async def require_files_elsewhere(
         fruitless = fruitless + 1 if len(lacking) == before else 0
     if lacking:  # Autosaves and drafts come and go, and their files with them.
         lacking = list(set(lacking).intersection(await _list_files(session)))
-    if not lacking:
-        return
+    if lacking:
+        raise UnverifiedFilesError(await _explain(session, holders, lacking, verifier.machines))
+    if warning:
+        raise UnverifiedFilesError(warning)
+
+
+async def _explain(
+    session: Session, holders: Sequence[MachineInfo], lacking: Sequence[bytes], answered: Sequence[int]
+) -> str:
+    """Say why files are on no machine that stays, and what to do.
+
+    Even a file that is intact nowhere stops the removal, because a damaged copy may have the only good chunk.
+    """
     names = ", ".join(row.name for row in holders)
-    if not verifier.machines:
+    if not answered:
         text = _("No other storage computer finished verifying its files. Keep {names}, and try again.")
-        raise UnverifiedFilesError(text.format(names=names))
-    text = ngettext(
-        "{n} file is missing or damaged on the other storage computers, so {names} may have the only copy. "
-        "Leave every storage computer on while they copy it, and try again.",
-        "{n} files are missing or damaged on the other storage computers, so {names} may have the only "
-        "copies. Leave every storage computer on while they copy them, and try again.",
-        len(lacking),
-    )
-    raise UnverifiedFilesError(text.format(n=len(lacking), names=names))
+        return text.format(names=names)
+    verifier = _Verifier(session, tuple(row.machine for row in holders if row.online))
+    lost = await verifier.find_lacking(lacking, lambda _done, _total: None)
+    if len(lost) == len(lacking) and len(verifier.machines) == len(holders):
+        text = ngettext(
+            "{n} file is missing or damaged on every storage computer that is on, including {names}. Turn "
+            "on any other computers, or plug in a backup drive and choose Repair the school. If no copy is "
+            "left, skip the checks.",
+            "{n} files are missing or damaged on every storage computer that is on, including {names}. Turn "
+            "on any other computers, or plug in a backup drive and choose Repair the school. If no copies "
+            "are left, skip the checks.",
+            len(lacking),
+        )
+    else:
+        text = ngettext(
+            "{n} file is missing or damaged on the other storage computers, so {names} may have the only "
+            "copy. Leave every storage computer on while they copy it, and try again.",
+            "{n} files are missing or damaged on the other storage computers, so {names} may have the only "
+            "copies. Leave every storage computer on while they copy them, and try again.",
+            len(lacking),
+        )
+        text = f"{text} {describe_lost_files()}"
+    return text.format(n=len(lacking), names=names)
 
 
 async def _list_files(session: Session) -> list[bytes]:

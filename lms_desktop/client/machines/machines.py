@@ -200,14 +200,23 @@ class MachinesOverview:
         """Return a warning against removing a machine while no other is known to have its files, or ""."""
         if not self.may_hold_files(machine) or _has_all_files_without(self, machine):
             return ""
-        return _(
+        text = _(
             "{name} may have the only copy of some files. Keep it on until another storage computer has "
             "copied them all."
-        ).format(name=machine.name)
+        )
+        return f"{text.format(name=machine.name)} {describe_lost_files()}"
 
     def tutor_on(self, machine: MachineInfo) -> TutorState | None:
         """Return the state of the tutor that a machine hosts, or None if it is not a GPU host."""
         return next((tutor for tutor in self.tutors if tutor.number == machine.machine), None)
+
+
+def describe_lost_files() -> str:
+    """Return what to do if waiting for files does not help. A machine that is off cannot be asked."""
+    return _(
+        "If they are not copied although all computers are on, they are lost: repair the school with a "
+        "backup drive, or skip the checks."
+    )
 
 
 def _warn_about(machines: Sequence[MachineInfo], text: str) -> str:
