@@ -330,6 +330,12 @@ class ValueStore:
             if (info := self._info(key)) is not None and info.confirmation is Confirmation.UNCHECKED:
                 self.confirm(key, info.version)
 
+    async def unconfirm_work(self) -> list[ValueInfo]:
+        """Mark all work as unconfirmed. Return the values that may have counted as confirmed until now."""
+        pending = set(self._confirmed)
+        self._confirmed.clear()
+        return await self._run(self._unconfirm_work, pending)
+
     def contents(self) -> list[ValueInfo] | None:
         """Describe every stored value, or return None while the database is not open."""
         if self._connection is None:
@@ -464,6 +470,20 @@ class ValueStore:
                     db.execute(f"UPDATE latest_values SET confirmation = 0 WHERE {_KEY}", key)
                     self._by_author[info.author][key] = info._replace(confirmation=Confirmation.CONFIRMED)
             return statuses
+
+    def _unconfirm_work(self, db: sqlite3.Connection, pending: Collection[ValueKey]) -> list[ValueInfo]:
+        held = (self._info(value.key) for value, _times in self._parse_all(db, "") if value.is_work)
+        changed = [
+            info
+            for info in filter(None, held)
+            if info.confirmation is not Confirmation.UNCONFIRMED or info.key in pending
+        ]
+        with db:
+            sql = f"UPDATE latest_values SET confirmation = 1 WHERE {_KEY}"
+            db.executemany(sql, (info.key for info in changed))
+        for info in changed:
+            self._by_author[info.author][info.key] = info._replace(confirmation=Confirmation.UNCONFIRMED)
+        return changed
 
     def _write_one(self, db: sqlite3.Connection, put: _QueuedPut) -> PutStatus:
         value = put.value

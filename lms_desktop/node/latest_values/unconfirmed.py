@@ -5,7 +5,9 @@ separate them. It is cleared lazily: if that is lost, a storage node is merely a
 """
 
 import asyncio
+import logging
 import math
+import sqlite3
 from dataclasses import dataclass
 from typing import Final
 
@@ -14,6 +16,7 @@ from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.latest_values.replicator import ValueReplication, ValueReplicator
 from lms_desktop.node.latest_values.store import Confirmation, ValueStore
 from lms_desktop.node.machine.runtime import cancel_and_wait
+from lms_desktop.protocol.alarms import LEFT_OUT_ALARMS
 from lms_desktop.protocol.latest_values import PutStatus
 from lms_desktop.school.people.people import list_signing_keys_of
 from lms_desktop.trust.latest_value import QUARANTINE_PREFIX, LatestValue, ValueKey
@@ -22,6 +25,7 @@ GRACE_MS: Final = 2_000
 """How long a save may take to reach a storage node before it counts. No screen calls it saved meanwhile."""
 FIRST_VERSION_WITH_MARKS: Final = 3
 """A machine that supports only earlier rules sends its old saves again at each boot, confirmed or not."""
+_log = logging.getLogger(__name__)
 
 
 @dataclass(slots=True)
@@ -56,6 +60,7 @@ class UnconfirmedValues:
         self._pusher = pusher
         self._marks: dict[ValueKey, _Mark] = {}
         self._pushes: dict[ValueKey, asyncio.Task[None]] = {}
+        self._recheck: asyncio.Task[None] | None = None
         self._count_at_boot = store.count_before_opening()  # Loading a large store takes seconds.
         self.replicator = ValueReplicator(host, self._on_verdict)
 
@@ -72,8 +77,29 @@ class UnconfirmedValues:
             self.add_copy(value, times.before(host.clock.utc_ms()).written, grace_ms=0)
         self._count_at_boot = 0
 
+    def tick(self) -> None:
+        """Answer for all work again if a repair has left this workstation out. Call once a second.
+
+        The repair may be from a backup that is older than the storage nodes' confirmations.
+        """
+        host = self._host
+        if not any(alarm in host.alarms for alarm in LEFT_OUT_ALARMS):
+            if self._recheck is not None and self._recheck.done():
+                self._recheck = None
+        elif self._recheck is None and not host.ledger.is_storage_node(host.machine):
+            self._recheck = asyncio.create_task(self._forget_confirmations())
+
+    async def _forget_confirmations(self) -> None:
+        try:
+            for info in await self._store.unconfirm_work():
+                self.replicator.discard(info.key, info.version)  # It would not ask the same nodes again.
+            await self.resume()
+        except (sqlite3.Error, OSError):
+            _log.exception("could not mark the autosaves as unconfirmed; will retry at the next boot")
+
     async def close(self) -> None:
         """Stop sending. The marks stay on disk."""
+        await cancel_and_wait(self._recheck)
         await self.replicator.close()
         await cancel_and_wait(*self._pushes.values())
 

@@ -19,6 +19,7 @@ from lms_desktop.node.latest_values.store import count_unconfirmed, store_path
 from lms_desktop.node.latest_values.unconfirmed import GRACE_MS
 from lms_desktop.node.machine.retention_clock import RetentionClock
 from lms_desktop.node.machine.runtime import Clock
+from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.latest_values import GetValues, PutStatus, PutValue, ValueAck
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.people.people import PersonSetActive
@@ -46,6 +47,7 @@ class Network:
         self.handlers: dict[int, dict[type, Any]] = {}
         self.replies: dict[int, PutStatus | None] = {}
         self.records: list[SimpleNamespace] = []
+        self.alarms: set[Alarm] = set()
         world = self.room.world
         self.retention = RetentionClock(folder, Clock(lambda: world.now, lambda: world.now))
         self.last_entry_ms = world.now
@@ -86,6 +88,7 @@ class Network:
 
         host = Mock(machine=number, voters=voters, clock=Clock(lambda: world.now, lambda: world.now))
         host.retention = self.retention
+        host.alarms = self.alarms
         host.is_only_storage_node = voters == [number]
         host.ledger = Mock(db=world.db, machines=lambda: self.records, is_storage_node=voters.__contains__)
         type(host.ledger).applied = PropertyMock(side_effect=lambda: world.index)
@@ -333,6 +336,23 @@ def test_confirmed_values_raise_no_alarm_when_workstations_start_first(network: 
     network.wait_for_unconfirmed(5, 0)
     network.wait_for_counters(4)
     assert count_unconfirmed(network.store_path(5)) == 0
+
+
+def test_confirmed_values_count_again_once_a_restore_has_left_the_workstation_out(network: Network) -> None:
+    network.start(5)
+    network.replies = {3: None}  # So the value stays pending, although it is confirmed.
+    assert network.put(5, ttl_s=KEEP_TTL_S).durable
+    network.replies = dict(STORAGE_OFF)
+    network.alarms.add(Alarm.NEWER_RECORDS)
+
+    def is_counted() -> bool:
+        network.services[5].tick()
+        return network.services[5].unconfirmed_count() == 1
+
+    network.run(eventually(is_counted))
+    assert count_unconfirmed(network.store_path(5)) == 1, "a reset must refuse"
+    network.replies = {3: None}
+    network.wait_for_unconfirmed(5, 0)
 
 
 def test_save_that_is_repeated_after_a_restart_still_gets_a_second_copy(network: Network) -> None:
