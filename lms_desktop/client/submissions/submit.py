@@ -423,16 +423,20 @@ def _blob_file_list(files: Sequence[FileEntry]) -> bytes:
     return encode(files) if len(files) > MAX_FILES else b""
 
 
+def is_allowed_file(content: Assignment, name: str) -> bool:
+    """Return whether a submission to this assignment may contain a file of this name."""
+    return (
+        not content.required_files_only
+        or (content.kind.takes_text and name == ANSWER_FILE_NAME)
+        or matches_requirements(content.required_files, name)
+    )
+
+
 def _check_allowed(
     result: CheckedFile | InvalidFileError, content: Assignment
 ) -> CheckedFile | InvalidFileError:
     """Return `result`, or an error if the assignment does not allow this file."""
-    if (
-        isinstance(result, InvalidFileError)
-        or not content.required_files_only
-        or (content.kind.takes_text and result.file.name == ANSWER_FILE_NAME)
-        or matches_requirements(content.required_files, result.file.name)
-    ):
+    if isinstance(result, InvalidFileError) or is_allowed_file(content, result.file.name):
         return result
     advice = _("Allowed files: {files}.").format(files=format_requirements(content.required_files))
     return InvalidFileError(

@@ -4,11 +4,13 @@ import asyncio
 import hashlib
 from collections.abc import Sequence
 from dataclasses import dataclass
+from pathlib import PurePosixPath
 
 from msgspec.structs import replace
 
 from lms_desktop.client.autosaves.synced_autosaves import read_saved
 from lms_desktop.client.files.blobs import Progress, year_archive_notice
+from lms_desktop.client.files.file_names import fold_name
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, open_submission
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.answer_autosaves import TypedAnswer, merge_answers
@@ -32,7 +34,7 @@ class CollectableWork:
         skip_reason: Why nothing will be collected, or "".
         note: Anything else that staff should know first.
         typed: The typed answer in UTF-8. It is the content of the file whose key is empty.
-        kept: The files of the current version that stay attached to a newer typed answer.
+        kept: The files of the current version that no saved work replaces, and that stay in the new one.
     """
 
     row: GradingRow
@@ -59,7 +61,7 @@ async def preview_collection(
     quarantined = {
         received.value.author for received, _save in (*workspaces.quarantined, *answers.quarantined)
     }
-    is_combined = grading_list.row.content.kind.takes_text_and_files
+    kind = grading_list.row.content.kind
     result = []
     for row in rows:
         autosaves = workspaces.of(row.student)
@@ -68,10 +70,15 @@ async def preview_collection(
         has_unreadable |= row.student in workspaces.unreadable | answers.unreadable
         states, errors = await storage.find_new_states(session, autosaves, history, WorkspaceState())
         workspace = await asyncio.to_thread(merge_all, states, now)
-        state = _with_answer(_as_attachments(workspace) if is_combined else workspace, answer)
-        kept = _attachments(grading_list, row) if is_combined and not workspace.files else []
+        # A workspace is the whole of the work, unless a typed answer and uploads belong beside it.
+        is_part = kind.takes_text_and_files or (kind.takes_files and not workspace.files)
+        submitted = grading_list.files.get(row.current_submission or 0, ()) if is_part else ()
+        if kind.takes_text_and_files:
+            workspace = _without_outdated(_as_attachments(workspace), row, submitted)
+        state = _with_answer(workspace, answer)
         is_complete = not errors and workspaces.is_complete
         files = files_to_submit(state.files, grading_list.row.content)
+        kept = _not_replaced(submitted, files)
         if states or state.files or row.current_submission:
             reason = _skip_reason(grading_list, row, files, kept, state.time, now)
         else:
@@ -103,10 +110,32 @@ def _as_attachments(state: WorkspaceState) -> WorkspaceState:
     return replace(state, files=tuple(files))
 
 
-def _attachments(grading_list: GradingList, row: GradingRow) -> list[FileEntry]:
-    """Return the files of a student's current version, except the typed answer."""
-    files = grading_list.files.get(row.current_submission or 0, ())
-    return [file for file in files if file.name != ANSWER_FILE_NAME]
+def _without_outdated(
+    state: WorkspaceState, row: GradingRow, submitted: Sequence[FileEntry]
+) -> WorkspaceState:
+    """Leave out the files of which the student has since submitted a version."""
+    if row.current_version is None:
+        return state
+    submitted_at = row.current_version.queued_at
+    names = {fold_name(file.name) for file in submitted}
+    files = (
+        file
+        for file in state.files
+        if fold_name(file.entry.name) not in names or (not file.is_starter and file.time > submitted_at)
+    )
+    return replace(state, files=tuple(files))
+
+
+def _not_replaced(submitted: Sequence[FileEntry], files: Sequence[WorkspaceFile]) -> list[FileEntry]:
+    """Return the submitted files that can exist beside `files`. A file and a folder cannot share a name."""
+    paths = {PurePosixPath(fold_name(file.entry.name)) for file in files}
+    folders = {folder for path in paths for folder in path.parents}
+    kept = []
+    for file in submitted:
+        path = PurePosixPath(fold_name(file.name))
+        if path not in folders and paths.isdisjoint((path, *path.parents)):
+            kept.append(file)
+    return kept
 
 
 def _with_answer(state: WorkspaceState, answer: TypedAnswer) -> WorkspaceState:
@@ -158,9 +187,8 @@ async def collect_work(session: Session, work: CollectableWork) -> OutboxItem:
     ]
     if work.kept and row.current_version is not None:
         current = await open_submission(session, version=row.current_version)
-        contents += [
-            (file, await current.read(file)) for file in current.files if file.name != ANSWER_FILE_NAME
-        ]
+        names = {file.name for file in work.kept}
+        contents += [(file, await current.read(file)) for file in current.files if file.name in names]
         contents.sort(key=lambda content: content[0].name)
     return await submit_contents(
         session,

@@ -8,13 +8,12 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from lms_desktop.client.courses.file_requirements import matches_requirements
 from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError, file_read_error
 from lms_desktop.client.files.destinations import FileDestination
 from lms_desktop.client.files.download import create_unique_folder, file_write_error
 from lms_desktop.client.files.file_names import portable_name, portable_paths
 from lms_desktop.client.files.printouts import write_file
-from lms_desktop.client.submissions.submit import PreparedSubmission, prepare_submission
+from lms_desktop.client.submissions.submit import PreparedSubmission, is_allowed_file, prepare_submission
 from lms_desktop.client.workspaces.folder import FolderListing, WorkspaceFolder
 from lms_desktop.client.workspaces.state import WorkspaceFile
 from lms_desktop.client.workspaces.workspace import Workspace
@@ -40,10 +39,7 @@ def files_to_submit(files: Iterable[WorkspaceFile], assignment: Assignment) -> l
     chosen = []
     space = assignment.max_bytes
     for file in sorted(files, key=lambda file: (file.is_starter, file.entry.size)):
-        is_allowed = not assignment.required_files_only or matches_requirements(
-            assignment.required_files, file.entry.name
-        )
-        if is_allowed and file.entry.size <= space:
+        if is_allowed_file(assignment, file.entry.name) and file.entry.size <= space:
             chosen.append(file)
             space -= file.entry.size
     return sorted(chosen, key=lambda file: file.entry.name)

@@ -112,10 +112,11 @@ class CollectDialog(Dialog):
 
 
 def _describe(work: CollectableWork) -> str:
-    count = sum(file.key != b"" for file in work.files)
+    is_typed = any(file.key == b"" for file in work.files)
+    count = len(work.files) + len(work.kept) - is_typed
     current = work.row.current_version
     contents = (
-        _("Typed answer") if count < len(work.files) else "",
+        _("Typed answer") if is_typed else "",
         ngettext("{n} file", "{n} files", count).format(n=count) if count else "",
     )
     parts = [work.skip_reason, work.note] if work.skip_reason else [*contents, work.note]

@@ -10,10 +10,11 @@ from typing import Any
 from unittest.mock import Mock, patch
 
 import pytest
+from msgspec.structs import replace
 
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.autosaves.synced_autosaves import read_saved
-from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.courses.course import edit_assignment, get_assignment
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
@@ -21,7 +22,8 @@ from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
 from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import working_copies
-from lms_desktop.client.submissions.submit import submit_files
+from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
+from lms_desktop.client.submissions.submit import prepare_submission, submit_files
 from lms_desktop.client.workspaces import import_export, storage
 from lms_desktop.client.workspaces.collecting import CollectableWork, collect_work, preview_collection
 from lms_desktop.client.workspaces.folder import WorkspaceFolder
@@ -32,6 +34,7 @@ from lms_desktop.client.workspaces.workspace import CHECKPOINT_INTERVAL_S, Works
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.protocol.latest_values import ValueAck
+from lms_desktop.school.courses.assignments import RequiredFile, SubmissionType
 from lms_desktop.school.people.people import list_accounts
 from lms_desktop.trust.manifest import manifest_hash
 from tests.e2e.lab import DAY_MS, Classroom, has_blob, new_assignment
@@ -73,6 +76,37 @@ class Computers:
         grading_list = await load_grading_list(self.room.instructor, assignment=self.assignment)
         works = await preview_collection(self.room.instructor, grading_list, grading_list.rows)
         return next(work for work in works if work.row.username == "mia")
+
+    async def edit(self, **changes: Any) -> None:
+        staff = self.room.instructor
+        row = await get_assignment(staff, self.assignment)
+        content = replace(row.content, **changes)
+        await edit_assignment(staff, assignment=self.assignment, replaces=row.revision, content=content)
+
+    async def upload(self, files: dict[str, str]) -> None:
+        session = await self.sign_in("home")
+        paths = write(self.folder / "uploads", files)
+        prepared = await prepare_submission(session, assignment=self.assignment, paths=paths)
+        item = await submit_files(session, assignment=self.assignment, prepared=prepared)
+        await session.wait_for_outcome(item, "")
+
+    async def type(self, text: str) -> None:
+        autosave = AnswerAutosave(await self.sign_in("home"), self.assignment)
+        await autosave.load()
+        autosave.edit(text)
+        await autosave.sync(wait_s=10)
+        autosave.stop()
+
+    async def collect(self) -> dict[str, str]:
+        """Collect the student's work, and return the text of each file."""
+        staff = self.room.instructor
+        work = await self.preview()
+        assert not work.skip_reason
+        await staff.wait_for_outcome(await collect_work(staff, work), "")
+        work = await self.preview()
+        assert work.skip_reason == "Already collected"
+        stored = await open_submission(staff, version=work.row.current_version)
+        return {file.name: (await stored.read(file)).decode() for file in stored.files}
 
 
 async def set_up_computers(room: Classroom, folder: Path) -> Computers:
@@ -328,6 +362,41 @@ async def test_collecting_is_labelled_repeatable_and_never_beats_a_later_submiss
     await workspace.session.wait_for_outcome(item, "")
     await staff.wait_for_outcome(await collect_work(staff, outdated), "")
     assert (await computers.preview()).skip_reason == "Already submitted"
+
+
+@async_test
+async def test_collecting_an_answer_with_files_takes_the_newest_of_each(computers: Computers) -> None:
+    await computers.edit(submission_type=SubmissionType.TEXT_AND_FILES)
+    workspace = await computers.open("1")
+    await save(workspace, {"main.py": "lab"})
+    submitted = {"answer.txt": "Mars", "main.py": "home", "data.txt": "4 5", "sketch.txt": "o"}
+    await computers.upload(submitted)
+    await save(workspace, {"notes.txt": "new"})
+    assert await computers.collect() == {**submitted, "notes.txt": "new"}
+    await computers.type("Venus")
+    await save(workspace, {"main.py": "lab again"})
+    newest = {"notes.txt": "new", "answer.txt": "Venus", "main.py": "lab again"}
+    assert await computers.collect() == submitted | newest
+
+
+@async_test
+async def test_collecting_takes_the_typed_answer_if_only_required_files_are_allowed(
+    computers: Computers,
+) -> None:
+    await computers.edit(
+        submission_type=SubmissionType.TEXT_AND_FILES,
+        required_files=(RequiredFile(("*.jpg",)),),
+        required_files_only=True,
+    )
+    await computers.type("Mars")
+    assert await computers.collect() == {"answer.txt": "Mars"}
+
+
+@async_test
+async def test_collecting_a_typed_answer_keeps_uploaded_files(computers: Computers) -> None:
+    await computers.upload({"sketch.txt": "o"})
+    await computers.type("Mars")
+    assert await computers.collect() == {"answer.txt": "Mars", "sketch.txt": "o"}
 
 
 @async_test
