@@ -11,13 +11,16 @@ from playwright.async_api import expect
 
 from lms_desktop.cli import verify
 from lms_desktop.client.audit.erasure import erase
+from lms_desktop.client.autosaves.latest_values import ValueWriter, put_value
+from lms_desktop.client.autosaves.synced_autosaves import encrypt_value
+from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import FileWriteError, InvalidInputError
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.home_access.devices import load_devices, revoke_device
 from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.session import Session
-from lms_desktop.client.submissions.answer_autosaves import DIVIDER, AnswerAutosave
+from lms_desktop.client.submissions.answer_autosaves import DIVIDER, AnswerAutosave, TypedAnswer
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.client.workspaces.collecting import CollectableWork, collect_work, preview_collection
 from lms_desktop.protocol.local import CatchUp
@@ -211,6 +214,21 @@ async def test_reading_an_answer_again_sends_nothing(classroom: Classroom) -> No
                 await app.answers.sync_all()
                 assert tab.answer == "Lab"
         assert "PutValue" not in phone.sent
+
+
+@async_test
+async def test_a_save_from_before_a_key_reset_is_left_for_the_app_to_free(classroom: Classroom) -> None:
+    student = classroom.students[0]
+    work = await add_work(classroom)
+    await at_school(student, work, "Lab")
+    older = await encrypt_value(student, await get_assignment(student, work), TypedAnswer("La"))
+    writer = ValueWriter(session=student, topic=TypedAnswer.TYPE, subject=work, ttl_s=3600)
+    await put_value(student, (await writer.sign(older)).quarantined())
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        await (tab := Tab(app)).open(f"assignment/{work}")
+        await tab.type("Lab and home")
+        await app.answers.sync_all()
+        assert phone.sent.count("PutValue") == 2  # The text, and freeing the app's slot. Neither is refused.
 
 
 @async_test

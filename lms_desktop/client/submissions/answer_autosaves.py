@@ -225,9 +225,9 @@ class AnswerAutosave:
                 )
             was_synced = self.is_synced
             self._merge(answers)
-            self._own_slot(session).supersede(
-                received.value for received, _answer in (*saved.values, *included)
-            )
+            # The gateway does not relay writes to quarantined slots, so only the app frees those.
+            superseded = saved.values if is_remote else (*saved.values, *included)
+            self._own_slot(session).supersede(received.value for received, _answer in superseded)
             if is_remote and self.answer.clock:
                 # A browser reloads often, and each save from a new page takes another slot of the quota.
                 # It therefore saves what it has read only if the school lacks it, or has slots to free.
