@@ -34,6 +34,23 @@ def removal_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, st
         yield "alert", "warning", _("Removed since your last version: {names}").format(names=names)
 
 
+def omission_warnings(prepared: api.PreparedSubmission) -> list[str]:
+    """Return the messages of `validation_messages` that say what a selection lacks."""
+    messages = (*_missing_messages(prepared), *removal_messages(prepared), *_unavailable_messages(prepared))
+    return [text for _icon, _tone, text in messages]
+
+
+def _missing_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str, str]]:
+    if prepared.missing:
+        missing_text = _("Missing: {files}.").format(files=format_requirements(prepared.missing))
+        yield "alert", "warning", f"{missing_text} {format_hints(prepared.missing)}".strip()
+
+
+def _unavailable_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str, str]]:
+    if prepared.previous_unavailable:
+        yield "alert", "warning", _("Your previous files cannot be opened now. Add all your files again.")
+
+
 def _size_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str, str]]:
     if not prepared.files:
         yield "alert", "warning", _("There are no files to submit.")
@@ -53,10 +70,8 @@ def _size_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str,
 
 
 def _requirement_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str, str]]:
-    if prepared.missing:
-        missing_text = _("Missing: {files}.").format(files=format_requirements(prepared.missing))
-        yield "alert", "warning", f"{missing_text} {format_hints(prepared.missing)}".strip()
-    elif prepared.required:
+    yield from _missing_messages(prepared)
+    if prepared.required and not prepared.missing:
         yield *_NEUTRAL, _("All required files are included")
     others = [
         entry.file.name
@@ -99,8 +114,7 @@ def _selection_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str,
             _("Kept from your last version: {names}").format(names=summarize_names(carried_over)),
         )
     yield from removal_messages(prepared)
-    if prepared.previous_unavailable:
-        yield "alert", "warning", _("Your previous files cannot be opened now. Add all your files again.")
+    yield from _unavailable_messages(prepared)
     if prepared.excluded:
         names = summarize_names([entry.name for entry in prepared.excluded])
         yield "info", "accent", _("Excluded as generated or ignored: {names}").format(names=names)

@@ -17,6 +17,7 @@ from lms_desktop.client.submissions.submit import (
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.text.encoding import decode_bytes
 from lms_desktop.text.prose import ANSWER_FILE_NAME, MAX_ANSWER_CHARS
 
 SAMPLE_PDF_NAME = "work.pdf"  # Used to test whether the assignment accepts a generated PDF.
@@ -98,5 +99,9 @@ async def read_typed_answer(submission: StoredFiles) -> str:
     """Return the typed answer among a submission's files, or ""."""
     for file in submission.files:
         if file.name == ANSWER_FILE_NAME:
-            return (await submission.read(file)).decode(errors="replace")
+            data = await submission.read(file)
+            try:
+                return data.decode()
+            except UnicodeDecodeError:  # It was written in another program, and uploaded under this name.
+                return await asyncio.to_thread(decode_bytes, data)
     return ""

@@ -194,7 +194,9 @@ class FileSelection(QWidget):
         folder = await temp_files.create_temp_folder(self.session, temp_files.GENERATED_PREFIX)
         self._temp_folders.append(folder)
         self._typed_file = folder / ANSWER_FILE_NAME
-        attached = self.prepared or await api.new_selection(self.session, assignment=self._assignment)
+        # A version may have been submitted elsewhere since the files were chosen.
+        latest = await api.new_selection(self.session, assignment=self._assignment)
+        attached = replace(latest, files=self.prepared.files if self.prepared else ())
         return await prepare_answer_with_files(self.session, text=text, attached=attached, folder=folder)
 
     def start_from_previous(self) -> None:

@@ -16,6 +16,7 @@ from lms_desktop.client.submissions.form_labels import (
     form_heading,
     unsubmitted_reminder,
 )
+from lms_desktop.client.submissions.selection_messages import omission_warnings
 from lms_desktop.client.submissions.status_labels import work_badge
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, unsubmit
 from lms_desktop.client.submissions.typed_answers import needs_pdf
@@ -75,6 +76,7 @@ class SubmitPanel(Card):
         self._wait_task: asyncio.Task[None] | None = None
         self._send_task: asyncio.Task[bool | None] | None = None
         self._prefers_typing = False
+        self._warned_omissions: list[str] = []
         self._saving = self._status_refreshed = self._closed = self._has_chosen_upload = False
         self._failed = False  # The upload resumes at the next sign-in with the same files.
         self.selection = FileSelection(self, self.context, self.tasks, assignment)
@@ -206,10 +208,13 @@ class SubmitPanel(Card):
         was_combined = self._is_combined
         if self._details is None and is_student and kind.takes_files and not kind.takes_text:
             self.tasks.start(self._resume_typing(details), key="resume")
+        has_new_version = self._details is not None and len(details.versions) > len(self._details.versions)
         self._details = details
         self.selection.show_assignment(details)
         if was_combined != self._is_combined and (self.is_typing or self.selection.isVisibleTo(self)):
             self._change_kind(details)
+        elif has_new_version and self._is_combined and self.is_typing:
+            self._follow_new_version(details)
         if details.pending and self._pending_item is None:
             self._track_submission(details.pending[0])
         self._show_status()
@@ -220,6 +225,15 @@ class SubmitPanel(Card):
         self._show_input(details)
         if self.selection.prepared is not None and details.row.content.kind.takes_files:
             self.selection.add_files(())  # checks them for the new kind
+
+    def _follow_new_version(self, details: AssignmentDetails) -> None:
+        """Close an empty form, or else continue from the version that was submitted elsewhere."""
+        if self._editor.text.toPlainText() or self.selection.prepared is not None:
+            self._editor.open(details.versions[0])
+            self._show_input(details)
+        else:
+            self._has_chosen_upload = False
+            self._show_idle(details)
 
     async def _resume_typing(self, details: AssignmentDetails) -> None:
         """Show an answer that the student began to type earlier, unless they have chosen files."""
@@ -298,7 +312,10 @@ class SubmitPanel(Card):
 
     def _show_combined(self, details: AssignmentDetails) -> None:
         self._show_replaced_version()
-        self._reminder.set_message(unsubmitted_reminder(takes_text=True), "accent")
+        if details.current_version is None:
+            self._reminder.set_message(unsubmitted_reminder(takes_text=True), "accent")
+        else:
+            self._reminder.set_message(_("Changes are not submitted until you press Submit."), "accent")
         if not self.is_typing:
             self._editor.open(next(iter(details.versions), None))
         self._editor.set_mode(is_closed=False, has_files=True)  # Its height is decided when it is shown.
@@ -328,7 +345,7 @@ class SubmitPanel(Card):
         if self._is_combined:
             await self.tasks.wait_for("previous")
             await self.tasks.wait_for("check")
-            self._start_sending(await self.selection.prepare_with_answer(text))
+            self._send_unless_incomplete(await self.selection.prepare_with_answer(text))
         elif not content.kind.takes_files:
             prepared = await self.selection.prepare_text(text)
             self.selection.show_selection(prepared, restored=True)  # visible only if saving fails
@@ -338,6 +355,18 @@ class SubmitPanel(Card):
             await self.tasks.wait_for("check")
         else:
             self.submit_selection(await self.selection.prepare_text(text), needs_review)
+
+    def _send_unless_incomplete(self, whole: api.PreparedSubmission) -> None:
+        """Send an answer with its files, unless it lacks something of which the student has not been told."""
+        omissions = omission_warnings(whole)
+        listed = omission_warnings(self.selection.prepared) if self.selection.prepared else []
+        if set(omissions) <= {*listed, *self._warned_omissions}:
+            self._warned_omissions = []
+            self._start_sending(whole)
+        else:
+            self._warned_omissions = omissions
+            advice = _("Nothing was sent. To submit anyway, press Submit again.")
+            self.error_banner.set_message("\n".join((*omissions, advice)))
 
     async def submit_prepared_work(self) -> bool:
         """Submit the chosen files, or else the typed answer, for a student who is leaving.
@@ -440,7 +469,15 @@ class SubmitPanel(Card):
         if self._saving or self._pending_item is not None:
             return
         self.selection.show_selection(prepared)
-        if not (needs_review or _needs_attention(prepared)):
+        if needs_review or _needs_attention(prepared):
+            return
+        if self._is_combined:  # The student has not seen the answer that goes with these files.
+            self.tasks.start(
+                self._submit_autosaved_answer(needs_review=False),
+                key="saved_answer",
+                on_error=self.selection.show_error,
+            )
+        else:
             self.submit_button.click()
 
     def _submit(self) -> None:

@@ -11,12 +11,14 @@ from pathlib import Path
 from unittest.mock import patch
 
 import pytest
+from msgspec.structs import replace
 
 from lms_desktop.backup import destination
 from lms_desktop.backup.folder import latest_backup
 from lms_desktop.cli import year as year_cli
 from lms_desktop.cli.backup_trial import run_trial
 from lms_desktop.client.audit import erasure
+from lms_desktop.client.courses.course import edit_assignment, get_assignment
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.machines import machines as machines_api
@@ -30,6 +32,7 @@ from lms_desktop.client.submissions.receipts import load_receipt
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.gateway.errors import error_reply
 from lms_desktop.protocol.local import ListMachines
+from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.school.courses.courses import CourseArchive
 from lms_desktop.school.year_archives import (
     VERIFY_INTERVAL_MS,
@@ -264,6 +267,10 @@ async def test_an_earlier_backup_restores_the_files_that_were_archived_since(
 
 @async_test
 async def test_a_repair_takes_lost_files_from_a_year_archive(classroom: Classroom, tmp_path: Path) -> None:
+    staff = classroom.instructor
+    row = await get_assignment(staff, classroom.assignment)
+    content = replace(row.content, submission_type=SubmissionType.TEXT_AND_FILES)
+    await edit_assignment(staff, assignment=row.assignment, replaces=row.revision, content=content)
     year = await teach_and_finish(classroom, tmp_path)
     await write_copies(classroom.admin, year.id, tmp_path)
     (only,) = classroom.school.nodes
@@ -275,6 +282,7 @@ async def test_a_repair_takes_lost_files_from_a_year_archive(classroom: Classroo
     assert len((await repair_school(only.link, keys)).missing_files) == len(year.versions)
     assert not (await repair_school(only.link, keys, two_drives(tmp_path)[0])).missing_files
     assert await read_work(classroom, year.versions[0]) == WORK
+    assert (await get_assignment(staff, row.assignment)).content == content
 
 
 @async_test

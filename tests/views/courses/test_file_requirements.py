@@ -12,7 +12,7 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.dialogs import set_default_folder
 from tests.views.actor import Actor
 from tests.views.course_page import add_item
-from tests.views.coursework.pages import switch_to
+from tests.views.coursework.pages import choose_submission_type, switch_to
 
 
 def new_course(omar: Actor) -> int:
@@ -73,6 +73,7 @@ def test_workspace_is_exported_to_chosen_folder_without_overwriting(open_app, tm
     add_item(omar, "Assignment")
     omar.type("coursework.title", "Loops: 1/2")
     omar.find("coursework.file").set_paths((starters / "loops.py", starters / "task.txt"))
+    choose_submission_type(omar, "Files")
     omar.press("coursework.ok", settle=False)
     omar.settle()
     row = omar.page.work.row

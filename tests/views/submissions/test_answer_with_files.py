@@ -5,16 +5,20 @@ from pathlib import Path
 
 from lms_desktop.client.courses import course
 from lms_desktop.client.coursework.coursework import Coursework
-from lms_desktop.client.submissions.submit import open_own_submission
-from lms_desktop.school.courses.assignments import SubmissionType
+from lms_desktop.client.submissions.answer_autosaves import DIVIDER, AnswerAutosave
+from lms_desktop.client.submissions.submit import open_own_submission, prepare_submission, submit_files
+from lms_desktop.client.workspaces.workspace import Workspace
+from lms_desktop.school.courses.assignments import RequiredFile, SubmissionType
 from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.submissions.submissions import list_assignment_submissions
 from lms_desktop.views.coursework.tabs import Tab
+from tests.e2e.lab import sign_in
+from tests.support.courses.workspaces import save
 from tests.views.actor import Actor, OpenApp
 from tests.views.coursework.pages import choose_submission_type, open_new, switch_to
 from tests.views.navigation import navigate, sign_out
 from tests.views.sample_courses import publish
-from tests.views.submissions.test_typed_answers import edit
+from tests.views.submissions.test_typed_answers import edit, expect_no_submission_at_sign_out
 from tests.web.photos import plain_photo
 
 
@@ -40,6 +44,16 @@ def newest_files(zofia: Actor, assignment: int) -> dict[str, bytes]:
     )
     stored = zofia.run(open_own_submission(session, version=version))
     return {file.name: zofia.run(stored.read(file)) for file in stored.files}
+
+
+def submit_elsewhere(zofia: Actor, assignment: int, folder: Path, files: dict[str, bytes]) -> None:
+    session = zofia.run(sign_in(zofia.school, "zofia"))
+    for name, data in files.items():
+        (folder / name).write_bytes(data)
+    paths = [folder / name for name in files]
+    prepared = zofia.run(prepare_submission(session, assignment=assignment, paths=paths))
+    item = zofia.run(submit_files(session, assignment=assignment, prepared=prepared))
+    zofia.run(session.wait_for_outcome(item, ""))
 
 
 def test_an_answer_and_its_files_are_submitted_revised_and_graded_together(
@@ -93,6 +107,75 @@ def test_chosen_files_and_text_wait_together_until_the_next_sign_in(
     zofia.wait_for_text("notes.txt")
     assert zofia.run(zofia.page.submit_panel.submit_prepared_work())
     assert newest_files(zofia, assignment) == {"answer.txt": b"Mars", "notes.txt": b"Notes"}
+
+
+def test_an_empty_form_gives_way_to_work_from_elsewhere_in_any_encoding(
+    open_app: OpenApp, tmp_path: Path
+) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = open_work(zofia)
+    submit_elsewhere(zofia, assignment, tmp_path, {"answer.txt": "Vénus".encode("utf-16")})
+    zofia.wait_for_text("RECEIPT")
+    assert "Not submitted yet" not in zofia.visible_text(zofia.page)
+    zofia.press("submission.resubmit")
+    box = zofia.find("submission.answer")
+    zofia.wait_until(box.toPlainText)
+    assert box.toPlainText() == "Vénus"
+
+
+def test_an_open_form_drops_no_file_that_was_submitted_elsewhere(open_app: OpenApp, tmp_path: Path) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = open_work(zofia)
+    zofia.type("submission.answer", "Mars")
+    submit_elsewhere(zofia, assignment, tmp_path, {"notes.txt": b"Notes"})
+    zofia.wait_for_text("RECEIPT")
+    zofia.press("submission.submit", settle=False)
+    zofia.wait_for_text("Version 2")
+    assert newest_files(zofia, assignment) == {"answer.txt": b"Mars", "notes.txt": b"Notes"}
+
+    zofia.press("submission.resubmit")
+    zofia.wait_for_text("Kept from your last version")
+    attach(zofia, tmp_path / "sketch.txt", b"Sketch")
+    submit_elsewhere(zofia, assignment, tmp_path, {"answer.txt": b"Mars", "table.txt": b"Table"})
+    zofia.wait_for_text("Version 3")
+    zofia.press("submission.submit")
+    zofia.wait_for_text("Removed since your last version: table.txt")
+    assert "table.txt" in newest_files(zofia, assignment)
+    zofia.press("submission.submit", settle=False)
+    zofia.wait_for_text("Version 4")
+    assert "sketch.txt" in newest_files(zofia, assignment)
+
+
+def test_signing_out_does_not_submit_an_answer_without_its_required_file(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    edit(zofia, open_work(zofia), required_files=(RequiredFile(("*.jpg",)),))
+    zofia.type("submission.answer", "Mars")
+    expect_no_submission_at_sign_out(zofia)
+    zofia.wait_for_text("Missing:")
+
+
+def test_a_workspace_is_not_submitted_with_several_versions_of_the_answer(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia)
+    edit(zofia, assignment, submission_type=SubmissionType.TEXT_AND_FILES)
+
+    async def work_elsewhere() -> None:
+        session = await sign_in(zofia.school, "zofia")
+        workspace = Workspace(session, await course.get_assignment(session, assignment))
+        await workspace.open()
+        await save(workspace, {"notes.txt": "Notes"})
+        for text in ("Mars", "Venus"):
+            autosave = AnswerAutosave(session, assignment)
+            autosave.edit(text)
+            await autosave.sync(wait_s=10)
+            autosave.stop()
+
+    zofia.run(work_elsewhere())
+    navigate(zofia, "assignment", assignment)
+    zofia.press("workspace.submit")
+    zofia.settle()
+    assert DIVIDER in zofia.find("submission.answer").toPlainText()
+    assert zofia.run(zofia.window.session.query(list_assignment_submissions, assignment)) == []
 
 
 def test_new_assignments_take_both_unless_they_require_files_or_the_school_is_older(
