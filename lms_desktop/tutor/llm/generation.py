@@ -290,6 +290,7 @@ class AnswerGenerator:
             grounding,
             already_shown=already_shown,
             stop_at_unsupported=not self.backend.follows_instructions,
+            allows_new_names=bool(plan.dialogue) or not plan.answers_question,
         )
 
     async def _answer(self, entry: QueueEntry, job: _AnswerJob, deadline: float) -> str:

@@ -15,8 +15,10 @@ from lms_desktop.protocol.tutor import (
     QuestionUpdate,
     Ready,
     SourcesRetrieved,
+    TextDelta,
     WorkerBusy,
     WorkerReport,
+    is_withheld,
 )
 from lms_desktop.system import process_timer
 from lms_desktop.trust.tutor_messages import StudyKind, StudyTask, extractive_answer
@@ -293,6 +295,36 @@ async def test_unsupported_answer_is_not_streamed_and_is_marked_as_such(
     harness.backend.follows_instructions = follows_instructions
     assert await answer_with(harness, text) == [AnswerFinished("generative", text, ((0, len(text)),))]
     assert any(prompt.choices for prompt in harness.backend.prompts) == follows_instructions
+
+
+@pytest.mark.parametrize("is_first", [True, False])
+@pytest.mark.parametrize("invention", ["Bleaching was discovered by Yonge.", "Reefs first bleached in 1998."])
+@async_test
+async def test_true_sentence_does_not_carry_an_invented_name_or_year(
+    harness: Harness, invention: str, is_first: bool
+) -> None:
+    text = f"{invention} {SENTENCES[0]}" if is_first else f"{SENTENCES[0]} {invention} That is all."
+    *_, finished = await answer_with(harness, text)
+    assert invention in finished.text
+    assert is_withheld(finished.engine, finished.text, finished.unsupported)
+    assert not any(isinstance(update, TextDelta) and invention in update.text for update in harness.updates())
+
+
+@pytest.mark.parametrize(
+    ("plan", "addition"),
+    [
+        (ON_TOPIC, "So I get 40 * 50 = 2000 reefs."),
+        (ON_TOPIC, "So the Reef turns white."),
+        (AnswerPlan("rephrase", rewording=2), "Imagine that Maria swims over a reef."),
+    ],
+)
+@async_test
+async def test_results_and_examples_are_not_inventions(
+    harness: Harness, plan: AnswerPlan, addition: str
+) -> None:
+    *_, finished = await answer_with(harness, f"Reefs grow in clear, warm water. {addition}", plan)
+    assert finished.text.endswith(addition)
+    assert not is_withheld(finished.engine, finished.text, finished.unsupported)
 
 
 @async_test
