@@ -10,6 +10,7 @@ from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 from msgspec import structs
@@ -262,6 +263,25 @@ def test_nothing_is_generated_until_solutions_are_embedded(embedding: IndexerThr
     question = make_question("What is a heap?")
     assert not prepare_early_answer(question, course)[0].hints_only
     assert prepare_early_answer(structs.replace(question, solutions=(1,)), course)[0].hints_only
+
+
+@pytest.mark.parametrize("hints_only", [False, True])
+def test_answer_that_waits_for_vectors_can_be_asked_for_later(
+    embedding: IndexerThread, hints_only: bool
+) -> None:
+    reports: queue.Queue[QuestionUpdate] = queue.Queue()
+    generation = mock.create_autospec(GenerationThread, instance=True)
+    generation.holds_conversations = False
+    retrieval = RetrievalThread(embedding, generation, reports.put)
+    retrieval.start()
+    retrieval.submit(structs.replace(make_question("What is a heap?"), solutions=(1,), hints_only=hints_only))
+    sources = ()
+    while not isinstance(end := reports.get(timeout=60).update, AnswerFailed | AnswerFinished):
+        sources = getattr(end, "sources", sources)
+    assert sources[0].document == 99
+    is_deferred = isinstance(end, AnswerFailed) and end.retryable  # the node signs the quotes, with Explain
+    assert is_deferred is not hints_only
+    generation.submit.assert_not_called()
 
 
 def test_embedding_holds_up_neither_other_courses_nor_the_safety_check(embedding: IndexerThread) -> None:
