@@ -331,7 +331,9 @@ async def publish(  # noqa: PLR0913
     async with AsyncExitStack() as stack:
         if not files:
             check = _checking_stored_files(session, course, plan_id, content, draft)
-            files, unchanged = await stack.enter_async_context(check) or (files, unchanged)
+            reupload = await stack.enter_async_context(check)
+            if reupload is not None:
+                files, unchanged = reupload
         if files:
             cleaning = without_hidden_content(session, course, plan_id, content.title, files, unchanged)
             cleaned = await stack.enter_async_context(cleaning)
@@ -447,7 +449,9 @@ async def save_draft(  # noqa: PLR0913
     async with AsyncExitStack() as stack:
         if publish_at is not None and not files:
             check = _checking_stored_files(session, course, plan_id, content, draft)
-            files, unchanged = await stack.enter_async_context(check) or (files, unchanged)
+            reupload = await stack.enter_async_context(check)
+            if reupload is not None:
+                files, unchanged = reupload
         cleaning = without_hidden_content(session, course, plan_id, content.title, files, unchanged)
         cleaned = await stack.enter_async_context(cleaning)
         if cleaned:
