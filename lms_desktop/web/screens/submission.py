@@ -42,10 +42,10 @@ class FormInputs(Enum):
     """What an assignment's form asks for."""
 
     TEXT = "text"
-    TEXT_AND_FILES = "text and files"
+    TEXT_AND_FILES = "text_and_files"
     FILES = "files"
     """There is also a box if the student has begun to type an answer, as they can in the app."""
-    REQUIRED_FILES = "required files"
+    REQUIRED_FILES = "required_files"
     """A typed answer is not one of the required files."""
 
     @classmethod
