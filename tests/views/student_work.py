@@ -2,8 +2,10 @@
 
 from pathlib import Path
 
+from msgspec.structs import replace
 from PySide6.QtWidgets import QPushButton, QWidget
 
+from lms_desktop.client.courses import course
 from lms_desktop.client.people import people
 from tests.e2e.lab import sign_in
 from tests.views.actor import Actor
@@ -55,3 +57,19 @@ def select_submitted_work(actor: Actor) -> None:
     latest = max(actor.page.table.rows.rows, key=lambda row: row.submitted or 0)
     actor.page.table.select(latest.assignment)
     actor.settle()
+
+
+def edit(actor: Actor, assignment: int, **changes: object) -> None:
+    omar = actor.run(sign_in(actor.school, "omar"))
+    row = actor.run(course.get_assignment(omar, assignment))
+    content = replace(row.content, **changes)
+    actor.run(course.edit_assignment(omar, assignment=assignment, replaces=row.revision, content=content))
+
+
+def expect_no_submission_at_sign_out(student: Actor) -> None:
+    student.press("header.leave", settle=False)
+    student.press("reminder.submit", settle=False)
+    student.wait_until(
+        lambda: student.window.session is None or "Nothing was submitted" in student.visible_text()
+    )
+    assert student.window.session is not None

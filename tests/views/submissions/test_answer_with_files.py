@@ -18,7 +18,7 @@ from tests.views.actor import Actor, OpenApp
 from tests.views.coursework.pages import choose_submission_type, open_new, switch_to
 from tests.views.navigation import navigate, sign_out
 from tests.views.sample_courses import publish
-from tests.views.submissions.test_typed_answers import edit, expect_no_submission_at_sign_out
+from tests.views.student_work import edit, expect_no_submission_at_sign_out
 from tests.web.photos import plain_photo
 
 

@@ -4,7 +4,6 @@ import hashlib
 from pathlib import Path
 
 import pytest
-from msgspec.structs import replace
 from PySide6.QtWidgets import QPlainTextEdit, QPushButton
 
 from lms_desktop.client.autosaves.latest_values import ValueWriter, put_value
@@ -29,7 +28,7 @@ from tests.support.polling import eventually
 from tests.views.actor import Actor, OpenApp
 from tests.views.navigation import navigate, sign_out
 from tests.views.sample_courses import publish
-from tests.views.student_work import reset_passphrase
+from tests.views.student_work import edit, expect_no_submission_at_sign_out, reset_passphrase
 
 
 def start_typing(zofia: Actor) -> int:
@@ -131,13 +130,6 @@ def test_essay_mentions_neither_tests_nor_folders(open_app: OpenApp) -> None:
     assert [word for word in ("test", "folder", "python") if word in shown] == []
 
 
-def edit(actor: Actor, assignment: int, **changes: object) -> None:
-    omar = actor.run(sign_in(actor.school, "omar"))
-    row = actor.run(course.get_assignment(omar, assignment))
-    content = replace(row.content, **changes)
-    actor.run(course.edit_assignment(omar, assignment=assignment, replaces=row.revision, content=content))
-
-
 def test_typed_answer_can_be_opened_after_the_assignment_asks_for_files(open_app: OpenApp) -> None:
     zofia = open_app("A").sign_in("zofia")
     assignment = start_typing(zofia)
@@ -230,15 +222,6 @@ def test_typed_answer_becomes_a_pdf_if_one_is_required(open_app: OpenApp) -> Non
     zofia.press("submission.submit")
     zofia.press("receipt.details")
     zofia.wait_for_text("Planets.pdf, version 1")
-
-
-def expect_no_submission_at_sign_out(student: Actor) -> None:
-    student.press("header.leave", settle=False)
-    student.press("reminder.submit", settle=False)
-    student.wait_until(
-        lambda: student.window.session is None or "Nothing was submitted" in student.visible_text()
-    )
-    assert student.window.session is not None
 
 
 def test_submitting_a_file_of_older_text_keeps_the_newer_text(open_app: OpenApp) -> None:
