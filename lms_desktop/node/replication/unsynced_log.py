@@ -2,70 +2,125 @@
 
 A computer that is re-imaged forgets that it lost anything, so only its peers can say so. That often happens
 in the holidays, when they have been switched off too.
+
+A voter can also be off while a peer syncs. So voters remember counts of 0 too, and one that has a count above
+0 for a silent peer asks the others. The report that was heard last wins.
 """
 
 import asyncio
 import logging
 import time
-from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 import msgspec
 
 from lms_desktop.node.consensus.host import RaftHost
+from lms_desktop.node.errors import PeerError
+from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.replication.gossip import Gossip
+from lms_desktop.protocol.peers import ListUnsyncedReports, UnsyncedReport
+from lms_desktop.school.rules import active_rules_version
 from lms_desktop.system import filesystem
 
 FILE: Final = "unsynced-peers.json"
 SAVE_INTERVAL_S: Final = 2.0
+ASK_INTERVAL_S: Final = 5.0
+REQUEST_TIMEOUT_S: Final = 2.0
+GAP_MS: Final = 30_000
+"""After this long a silence, even an unchanged count is saved, as other voters may have heard another."""
 _log = logging.getLogger(__name__)
 
 
+class _Heard(NamedTuple):
+    unsynced: int
+    heard_ms: int
+
+
+_NEVER_HEARD: Final = _Heard(0, 0)
+
+
 class UnsyncedLog:
-    """The peers' last unsynced counts above 0. They are stored by public key, which no repair reuses."""
+    """The peers' last unsynced counts. They are stored by public key, which no repair reuses."""
 
     def __init__(self, folder: Path, host: RaftHost, gossip: Gossip) -> None:
         self._path = folder / FILE
         self._host = host
         self._gossip = gossip
-        self._counts: dict[bytes, int] = {}
+        self._heard: dict[bytes, _Heard] = {}
         with suppress(OSError, ValueError):
-            self._counts = msgspec.json.decode(filesystem.read(self._path), type=dict[bytes, int])
-        self._saved: Mapping[bytes, int] = dict(self._counts)
+            self._heard = msgspec.json.decode(filesystem.read(self._path), type=dict[bytes, _Heard])
+        self._saved = dict(self._heard)
+        self._must_save = False
         self._save_at = 0.0
         self._saving: asyncio.Task[None] | None = None
+        self._asking: asyncio.Task[None] | None = None
+        host.transport.on_request(ListUnsyncedReports, lambda _sender, request: self._list_reports(request))
 
     def count(self, machine: int) -> int:
         """Return the number of unsynced items that a peer last reported."""
-        peer = self._host.transport.peers.get(machine)
-        return self._counts.get(peer.curve_public, 0) if peer else 0
+        return self._last_heard(machine).unsynced
 
     def tick(self) -> None:
         """Note the latest reports, and save any change. Call once a second."""
-        host = self._host
-        for machine, report in self._gossip.reports.items():
-            peer = host.transport.peers.get(machine)
-            if peer is None or not (report.status.unsynced or peer.curve_public in self._counts):
-                continue
-            if not self._gossip.has_recent_report(machine):
-                continue
-            if report.status.unsynced and self._will_hear_from(machine):
-                self._counts[peer.curve_public] = report.status.unsynced
-            else:
-                self._counts.pop(peer.curve_public, None)
+        self._note_reports()
+        if (self._asking is None or self._asking.done()) and (silent := self._list_silent()):
+            self._asking = asyncio.create_task(self._ask_voters(silent))
         is_idle = self._saving is None or self._saving.done()
-        if self._counts != self._saved and is_idle and time.monotonic() >= self._save_at:
+        if self._must_save and is_idle and time.monotonic() >= self._save_at:
             self._save_at = time.monotonic() + SAVE_INTERVAL_S
             self._saving = asyncio.create_task(self._save())
 
     async def close(self) -> None:
         """Save what has changed since the last write."""
+        await cancel_and_wait(self._asking)
+        self._note_reports()
         if self._saving is not None:
             await self._saving
-        if self._counts != self._saved:
+        if self._heard != self._saved:
             await self._save()
+
+    def _note_reports(self) -> None:
+        for machine, report in self._gossip.reports.items():
+            if not self._gossip.has_recent_report(machine):
+                continue
+            if self._will_hear_from(machine) or (self._host.is_voter and not report.status.unsynced):
+                self._note(machine, _Heard(report.status.unsynced, report.received_ms))
+            elif self.count(machine):
+                self._note(machine, _NEVER_HEARD)
+
+    def _last_heard(self, machine: int) -> _Heard:
+        peer = self._host.transport.peers.get(machine)
+        return self._heard.get(peer.curve_public, _NEVER_HEARD) if peer else _NEVER_HEARD
+
+    def _note(self, machine: int, heard: _Heard) -> None:
+        if peer := self._host.transport.peers.get(machine):
+            old = self._last_heard(machine)
+            self._must_save |= heard.unsynced != old.unsynced or heard.heard_ms - old.heard_ms > GAP_MS
+            self._heard[peer.curve_public] = heard
+
+    def _list_reports(self, request: ListUnsyncedReports) -> tuple[UnsyncedReport, ...]:
+        return tuple(UnsyncedReport(machine, *self._last_heard(machine)) for machine in request.machines)
+
+    def _list_silent(self) -> tuple[int, ...]:
+        """Return the peers that had unsynced work, and are not heard from now."""
+        if not any(heard.unsynced for heard in self._heard.values()):
+            return ()
+        unsynced = filter(self.count, self._host.transport.peers)
+        return tuple(machine for machine in unsynced if not self._gossip.has_recent_report(machine))
+
+    async def _ask_voters(self, machines: tuple[int, ...]) -> None:
+        host = self._host
+        request = ListUnsyncedReports(machines)
+        is_supported = active_rules_version(host.ledger.db) >= request.SINCE
+        for voter in set(host.voters) - {host.machine}:
+            if is_supported and host.transport.is_online(voter):
+                with suppress(PeerError):
+                    for report in await host.transport.request(voter, request, REQUEST_TIMEOUT_S):
+                        if report.heard_ms > self._last_heard(report.machine).heard_ms:
+                            self._note(report.machine, _Heard(report.count, report.heard_ms))
+        await asyncio.sleep(ASK_INTERVAL_S)
 
     def _will_hear_from(self, machine: int) -> bool:
         """Return whether this node would learn that the peer has synced. Workstations spare the leader."""
@@ -74,12 +129,17 @@ class UnsyncedLog:
         return host.is_voter and not is_spared
 
     async def _save(self) -> None:
-        counts = dict(self._counts)
+        # Guests get a new key at every boot, so the keys of former peers would pile up.
+        keys = {peer.curve_public for peer in self._host.transport.peers.values()}
+        self._heard = {key: heard for key, heard in self._heard.items() if heard.unsynced or key in keys}
+        saved = dict(self._heard)
+        self._must_save = False
         try:
             await asyncio.to_thread(
-                filesystem.write_atomically, self._path, msgspec.json.encode(counts), 0o600
+                filesystem.write_atomically, self._path, msgspec.json.encode(saved), 0o600
             )
         except OSError as error:
+            self._must_save = True
             _log.debug("could not save the peers' unsynced counts: %s", error.strerror)
         else:
-            self._saved = counts
+            self._saved = saved
