@@ -431,7 +431,7 @@ class Story:
         await self.staff.send(DecisionUndo(self.course, decision), label="")
         await self.staff.send(HeldChangesDecide(self.course, (notice.row.rejection,), False), label="")
         await rejections.clear_notice(self.mia, notice.row.rejection)
-        await rejections.report_unsent_work(self.mia, closed, now)
+        await rejections.report_unsent_work(self.mia, closed, now, is_closed=True)
 
     async def _grade_essays(self) -> None:
         staff, here, essay, mia = self.staff, self.course, self.ids["essay"], self.mia
