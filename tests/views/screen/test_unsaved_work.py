@@ -62,7 +62,7 @@ WITHOUT_AUTOSAVE = {
     "InvitationsDialog": "print options",
     "ResetPassphrasesDialog": "chooses whose access ends, which must be decided each time",
     "ForgottenPassphraseDialog": "credentials",
-    "GpuHostDialog": "a confirmation with one option",
+    **dict.fromkeys(("GpuHostDialog", "RemovalDialog"), "a confirmation with one option"),
     "ModelsDialog": "a search field",
     "ModelTrialDialog": "read-only",
     "OfferGradesDialog": "chooses who may read grades, which must be decided each time",
