@@ -7,12 +7,14 @@ from PIL import Image
 
 from lms_desktop.client.courses import extensions
 from lms_desktop.client.courses.file_requirements import parse_requirements
+from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.web.screens.selection import required_pdf_name
 from lms_desktop.web.uploads import ChosenFile
 from tests.e2e.lab import Classroom
 from tests.support.async_tests import async_test
 from tests.web.phone import ESSAY, paired_phone
 from tests.web.photos import camera_photo, save_image
+from tests.web.sample_content import add_essay
 from tests.web.tab import Tab, go_offline
 
 LARGE = (2400, 1800)
@@ -125,3 +127,19 @@ async def test_chosen_files_can_be_saved_after_the_assignment_closes(classroom: 
         assert (await tab.press(ESSAY.name)).download == (ESSAY.name, ESSAY.data)
         await tab.press("Delete from this device")
         assert not [key for key in phone.storage if "/select" in key]
+
+
+@async_test
+async def test_an_empty_file_is_pointed_out_even_beside_other_work(classroom: Classroom) -> None:
+    work = await add_essay(classroom, kind=SubmissionType.TEXT_AND_FILES)
+    marker = ChosenFile("__init__.py", b"")
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        tab = Tab(app)
+        await tab.open(f"assignment/{work}")
+        await tab.choose(ESSAY)
+        for name in ("report.docx", "scan.pdf", "photo.jpg"):
+            assert "The file is empty" in await tab.choose(ChosenFile(name, b""))
+            assert "Submit" not in [each.text for each in tab.root.walk() if each.tag == "button"]
+            await press(tab, f"Remove {name}")
+        assert "The file is empty" in await tab.choose(marker)
+        assert "Submit" in [each.text for each in tab.root.walk() if each.tag == "button"]

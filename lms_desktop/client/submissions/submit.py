@@ -7,7 +7,7 @@ import hashlib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Final
 
 from msgspec import Meta
 from msgspec.structs import replace
@@ -40,6 +40,7 @@ from lms_desktop.client.submissions.claims import find_claim_nonce
 from lms_desktop.client.submissions.decryption import DecryptedSubmission, decrypt_own_details
 from lms_desktop.client.submissions.file_selection import ChosenFolder, select_files
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
+from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope, IsBlobLost, ItemState, OutboxItem
 from lms_desktop.school import limits
@@ -291,6 +292,10 @@ async def compare_with_assignment(
     return _with_files(files, dataclasses.replace(previous, rejected=rejected))
 
 
+_NEVER_EMPTY: Final = (FileType.PDF, FileType.OFFICE, FileType.IMAGE, FileType.MEDIA)
+"""An empty file of these types is a failed save or download, whereas an empty `__init__.py` is intended."""
+
+
 def list_refusals(
     results: Sequence[CheckedFile | InvalidFileError], content: Assignment | None, *, has_answer: bool
 ) -> list[str]:
@@ -298,13 +303,15 @@ def list_refusals(
 
     Args:
         content: The assignment, if its rules are known.
-        has_answer: A typed answer goes with the files, so they may all be empty.
+        has_answer: A typed answer goes with the files, so they may all be empty if their types allow it.
     """
     allowed = [_check_allowed(entry, content) if content else entry for entry in results]
     files = [entry for entry in allowed if isinstance(entry, CheckedFile)]
     errors: list[Exception] = [entry for entry in allowed if isinstance(entry, InvalidFileError)]
-    if not (errors or has_answer or any(entry.file.size for entry in files)):
-        errors += [file_problem_error("empty", entry.file.name) for entry in files]
+    empty_names = [entry.file.name for entry in files if not entry.file.size]
+    if errors or has_answer or len(empty_names) < len(files):
+        empty_names = [name for name in empty_names if file_type(name) in _NEVER_EMPTY]
+    errors += [file_problem_error("empty", name) for name in empty_names]
     if content is not None:
         try:
             _with_files(files, PreparedSubmission((), max_bytes=content.max_bytes))

@@ -119,6 +119,8 @@ def _file_row(selection: StoredSelection, file: SelectedFile) -> Element:
     note = ""
     if file is selection.extended_pdf:
         note = _("The images are added after its last page.")
+    elif not file.original.file.size:
+        note = _("The file is empty.")
     elif file_type(file.name) is FileType.IMAGE:
         note = _("This browser cannot open this image. It is sent as it is, in a file of its own.")
     return h(
