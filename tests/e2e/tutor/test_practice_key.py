@@ -37,7 +37,7 @@ from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
 from tests.support.polling import eventually
-from tests.support.quizzes.practice import publish_practice, skill_question
+from tests.support.quizzes.practice import KeepSharedQuestions, publish_practice, skill_question
 from tests.support.recovery.backups import back_up, restore_latest
 from tests.support.recovery.orphans import abandoned_history
 
@@ -160,7 +160,8 @@ async def test_practice_quiz_that_becomes_graded_leaves_no_key_or_hints(classroo
     assert work is not None
     await unpublish_quiz(omar, work)
     assert await mia.query(list_records, PracticeKey.TYPE, mia.person.number, classroom.course) == []
-    graded = await publish_quiz_draft(bank, SLOT, replace(draft, plan=QuizPlan(plan.entries)))
+    draft = replace(draft, plan=QuizPlan(plan.entries))
+    graded = await publish_quiz_draft(bank, SLOT, draft, review=KeepSharedQuestions())
     assert await stored_keys(omar, classroom.course) == []
     assert (await load_student_questions(mia, await load_quiz(mia, graded))).answer_key is None
     await unfinished.load()

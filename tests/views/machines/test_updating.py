@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from lms_desktop import __version__
 from lms_desktop.client.machines import machines
@@ -39,6 +40,9 @@ def test_windows_say_which_computers_need_the_update(
 
     run(release.install(a), timeout_s=SEED_TIMEOUT_S)
     ines.wait_for_text(f"the background service runs {NEXT_VERSION}")
+    link = page.session.link
+    link.handshake = replace(link.handshake, version=NEXT_VERSION)  # Stands for the reopened app.
+    run(release.install(a), timeout_s=SEED_TIMEOUT_S)
     run(machines.set_storage_node(page.session, machine=run(c.link.hello()).machine, storage_node=False))
     ines.press("machines.upgrade", settle=False)
     dialog = ines.dialog("machines.upgrade_ask")
