@@ -83,6 +83,11 @@ async def test_she_gets_what_was_released_even_after_the_years_end(
         await load_records(student, Script, course=classroom.course)
 
     await request_rewraps(student, CourseScope(course=classroom.course))  # as when she opens the course
+
+    async def has_committed():
+        return not await student.uncommitted_ids()
+
+    await eventually(has_committed)
     await Rewrapper(staff).run()
     assert not await list_pending_rewraps(student)
     assert await her_total(classroom, student) == await her_total(classroom, staff)
