@@ -5,6 +5,8 @@ use_directory_urls: false  # The site also works from a folder, without a web se
 theme:
   name: readthedocs
   highlightjs: false  # It would be loaded from the internet.
+hooks:
+  - packaging/message_reference.py
 validation:
   omitted_files: warn
   absolute_links: warn

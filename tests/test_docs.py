@@ -128,6 +128,7 @@ def test_site_builds_in_strict_mode(tmp_path: Path) -> None:
     result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
     assert result.returncode == 0, result.stderr
     assert (tmp_path / "guides" / "student.html").exists()
+    assert "GetVectors" in (tmp_path / "messages.html").read_text("utf-8")
 
 
 def test_the_readme_begins_with_the_two_commands() -> None:

@@ -7,6 +7,6 @@ Start with `rpc`, which defines `Request` and the framing of calls and replies. 
 - `tutor`: between a node and its tutor worker.
 - `gateway`: between a student's browser and the web server for home access.
 
-`alarms` defines the faults that a node can report. `docs/messages.md` is generated from the records'
-docstrings.
+`alarms` defines the faults that a node can report. The documentation site's message reference is
+generated from the records' docstrings.
 """

@@ -1,103 +1,24 @@
-"""Checks that the message reference matches the records, and that every array has a length limit.
+"""Checks the generated message reference, and that every array has a length limit."""
 
-`pytest tests/protocol/test_reference.py --rewrite` regenerates the reference tables.
-"""
-
-import importlib
-import inspect
-import pkgutil
-import re
 from collections.abc import Iterator
-from pathlib import Path
-from types import ModuleType, NoneType, UnionType
-from typing import Annotated, Any, Union, get_args, get_origin, get_type_hints
+from types import ModuleType
+from typing import Annotated, Any, get_args, get_origin, get_type_hints
 
 import msgspec
 import pytest
+from message_reference import MODULES, format_reference, list_records
 
-from lms_desktop import protocol
-from lms_desktop.errors import Text
 from lms_desktop.protocol.rpc import Request, response_type
-from lms_desktop.wire import Record, Since
-
-DOCUMENT = Path(__file__).parents[2] / "docs" / "messages.md"
-MODULES = [
-    importlib.import_module(module.name)
-    for module in pkgutil.iter_modules(protocol.__path__, f"{protocol.__name__}.")
-]
-TABLE = re.compile(r"(<!-- generated from lms_desktop/protocol/(\w+)\.py -->\n).*?(<!-- end -->)", re.DOTALL)
 
 
-def records(module: ModuleType) -> list[type[Record]]:
-    """Return a module's records in definition order, excluding base classes."""
-    return [
-        record
-        for record in vars(module).values()
-        if isinstance(record, type)
-        and issubclass(record, Record)
-        and record.__module__ == module.__name__
-        and not record.__subclasses__()
-    ]
-
-
-def format_type(kind: Any) -> str:
-    if kind == Text:
-        return "Text"
-    origin, parts = get_origin(kind), get_args(kind)
-    if origin is Annotated:
-        *others, meta = parts
-        if isinstance(meta, Since):
-            plain: Any = Annotated[*others] if len(others) > 1 else others[0]
-            return f"{format_type(plain)} (since {meta.version})"
-        exact = f" {meta.max_length}" if meta.max_length and meta.min_length == meta.max_length else ""
-        return format_type(parts[0]) + exact
-    if origin in (Union, UnionType):
-        return " or ".join(map(format_type, parts))
-    if origin is tuple and parts[-1] is Ellipsis:
-        return f"[{format_type(parts[0])}…]"
-    if origin is tuple:
-        return f"[{', '.join(map(format_type, parts))}]"
-    return {NoneType: "nil", msgspec.Raw: "any"}.get(kind) or str(kind.__name__)
-
-
-def format_row(record: type[Record]) -> str:
-    """Format a record as a Markdown row: tag and name, fields, response and description."""
-    tag = record.__struct_config__.tag
-    hints = get_type_hints(record, include_extras=True)
-    fields = ", ".join(f"{name}: {format_type(hints[name])}" for name in record.__struct_fields__)
-    cells = [f"{tag} {record.__name__}" if isinstance(tag, int) else record.__name__, fields]
-    if issubclass(record, Request):
-        cells.append(format_type(response_type(record)))
-    prose, _, attributes = inspect.cleandoc(record.__doc__ or "").partition("Attributes:")
-    description = " ".join((prose + re.sub(r"\n {4}(\w+):", r"<br>`\1`:", attributes)).split())
-    return "".join(f"| {cell} " for cell in (*cells, description)) + "|\n"
-
-
-def format_tables(module: ModuleType) -> str:
-    """Format a module's requests and its other records as Markdown tables."""
-    all_records = records(module)
-    requests = [format_row(record) for record in all_records if issubclass(record, Request)]
-    others = [format_row(record) for record in all_records if not issubclass(record, Request)]
-    request_table = (
-        "| Request | Fields | Response | Description |\n|---|---|---|---|\n" + "".join(requests) + "\n"
-    )
-    return (
-        (request_table if requests else "")
-        + ("| Record | Fields | Description |\n|---|---|---|\n" if others else "")
-        + "".join(others)
-    )
-
-
-def test_reference_tables_are_up_to_date(request: pytest.FixtureRequest) -> None:
-    current = DOCUMENT.read_text("utf-8")
-    modules = {module.__name__.rpartition(".")[2]: module for module in MODULES}
-    generated = TABLE.sub(
-        lambda match: f"{match[1]}\n{format_tables(modules[match[2]])}\n{match[3]}", current
-    )
-    if request.config.getoption("--rewrite"):
-        DOCUMENT.write_text(generated, "utf-8", newline="\n")
-    else:
-        assert generated == current, "regenerate with: pytest tests/protocol/test_reference.py --rewrite"
+def test_the_reference_gives_each_message_one_row_with_its_tag_and_fields() -> None:
+    rows = [line for line in format_reference().splitlines() if line.startswith("| ")]
+    for module in MODULES:
+        for record in list_records(module):
+            tag = record.__struct_config__.tag
+            title = f"{tag} {record.__name__}" if isinstance(tag, int) else record.__name__
+            (row,) = (row for row in rows if row.startswith(f"| {title} |"))
+            assert all(f"{field}: " in row for field in record.__struct_fields__), row
 
 
 def unbounded_arrays(kind: Any, *, bounded: bool = False) -> Iterator[Any]:
@@ -115,7 +36,7 @@ def unbounded_arrays(kind: Any, *, bounded: bool = False) -> Iterator[Any]:
 
 @pytest.mark.parametrize("module", MODULES, ids=lambda module: module.__name__.rpartition(".")[2])
 def test_every_array_has_a_length_limit(module: ModuleType) -> None:
-    for record in records(module):
+    for record in list_records(module):
         kinds = list(get_type_hints(record, include_extras=True).values())
         if issubclass(record, Request):
             kinds.append(response_type(record))
