@@ -78,5 +78,4 @@ nav:
       - development/protocol.md
       - development/threat-model.md
       - development/bounds.md
-      - development/measurements.md
       - development/limitations.md
