@@ -256,7 +256,8 @@ def missing_system_packages(tier: str) -> list[str]:
         python = f"python3.{sys.version_info.minor}"
         if importlib.util.find_spec("ensurepip") is None:
             packages.append(f"{python}-venv")
-        if not ctypes.util.find_library("gomp"):  # the llama.cpp wheel does not bundle OpenMP
+        # The llama.cpp wheel does not bundle OpenMP (findings/xllamacpp_needs_system_openmp.sh).
+        if not ctypes.util.find_library("gomp"):
             packages.append("libgomp1")
         tools = {"integration": INTEGRATION_PACKAGES, "all": FULL_TIER_PACKAGES}.get(tier, {})
         packages += [name for name, file in tools.items() if not (Path(file).exists() or shutil.which(name))]

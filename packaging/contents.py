@@ -38,7 +38,10 @@ STANDARD_LIBRARY_UNUSED = (
 )
 
 EXCLUDED_HOOKS = ("pyi_rth_inspect", "pyi_rth_pkgutil", "pyi_rth_pyside6")
-"""Unnecessary PyInstaller runtime hooks. The PySide6 hook would also load Qt into the node."""
+"""Unnecessary PyInstaller runtime hooks. The PySide6 hook would also load Qt into the node.
+
+See findings/pyinstaller_loads_qt_always.sh.
+"""
 
 EXCLUDED_RESOURCES = ("README.md", "*.po", "glossary.csv", "staff-modules.txt", "web_build/*")
 

@@ -5,6 +5,7 @@ import re
 import subprocess
 import sys
 from collections.abc import Iterator
+from functools import cache
 from operator import attrgetter
 from pathlib import Path
 
@@ -15,12 +16,11 @@ from lms_desktop.cli import main
 pytestmark = pytest.mark.lint
 
 ROOT = Path(__file__).parents[1]
-FINDINGS_INDEX = ROOT / "findings" / "README.md"
 DOCUMENTS = [
     *sorted(ROOT.glob("*.md")),
     *sorted(ROOT.glob("docs/**/*.md")),
     ROOT / "resources" / "README.md",
-    FINDINGS_INDEX,
+    ROOT / "findings" / "README.md",
 ]
 SUBCOMMANDS = set(main.SUBCOMMANDS)
 BOOTSTRAP = (ROOT / "packaging" / "bootstrap.py").read_text("utf-8")
@@ -28,6 +28,19 @@ BOOTSTRAP = (ROOT / "packaging" / "bootstrap.py").read_text("utf-8")
 
 def name(document: Path) -> str:
     return document.relative_to(ROOT).as_posix()
+
+
+@cache
+def read_sources() -> dict[Path, str]:
+    """Return the text of each source file that may refer to the documentation."""
+    patterns = (
+        "lms_desktop/**/*.py",
+        "packaging/**/*.py",
+        "tests/**/*.py",
+        "resources/formulas/*.js",
+        "resources/web/*.js",
+    )
+    return {path: path.read_text("utf-8") for pattern in patterns for path in ROOT.glob(pattern)}
 
 
 def commands(text: str) -> Iterator[list[str]]:
@@ -118,9 +131,9 @@ def test_the_guided_reading_names_existing_functions() -> None:
         assert callable(attrgetter(function)(module))
 
 
-def test_every_finding_is_in_the_index() -> None:
-    listed = re.findall(r"\]\((\w+\.sh)\)", FINDINGS_INDEX.read_text("utf-8"))
-    assert listed == sorted(path.name for path in FINDINGS_INDEX.parent.glob("*.sh"))
+def test_the_source_names_exactly_the_findings_that_exist() -> None:
+    named = {name for text in read_sources().values() for name in re.findall(r"findings/(\w+\.sh)", text)}
+    assert named == {path.name for path in (ROOT / "findings").glob("*.sh")}
 
 
 def test_site_builds_in_strict_mode(tmp_path: Path) -> None:

@@ -2,6 +2,9 @@
 
 There is one model per writing system (see `resources/README.md`). Confidence is about 90% for clear print and
 under 60% for handwriting or upside-down text, so lines below `MIN_CONFIDENCE` are dropped.
+
+The models are shipped without their dictionaries (findings/tesseract_model_is_a_word_list.sh). RapidOCR 3.10
+with PP-OCRv6 was about as accurate, but needed 5 to 9 seconds per page and 1.5 GB of memory.
 """
 
 import os
@@ -64,7 +67,8 @@ class Tesseract:
         lines = []
         accepted_chars = 0
         rejected_chars = 0
-        for line in _parse_lines(self._engine.GetTSVText(0)):  # tesserocr's iterator garbles Arabic
+        # tesserocr's iterator garbles Arabic (findings/tesseract_hindi_and_arabic.sh).
+        for line in _parse_lines(self._engine.GetTSVText(0)):
             if line.confidence >= MIN_CONFIDENCE:
                 lines += [""] * line.starts_block + [line.text]
                 accepted_chars += len(line.text)

@@ -89,7 +89,10 @@ def _declared_pages(reader: "PdfReader") -> int:
 
 
 def _opens_in_pdfium(path: Path) -> bool:
-    """Check with the renderer too, since pypdf also accepts an empty owner password."""
+    """Check with the renderer too, since pypdf also accepts an empty owner password.
+
+    See findings/pypdf_accepts_empty_owner_password.sh.
+    """
     import pypdfium2
 
     try:

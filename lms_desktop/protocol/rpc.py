@@ -23,7 +23,10 @@ ResponseT = TypeVar("ResponseT")
 MAX_MESSAGE_BYTES = 2 << 20
 """ZeroMQ closes the connection of a peer that sends a longer message."""
 MAX_ENCRYPTED_BYTES = MAX_MESSAGE_BYTES + 33
-"""The matching MAXMSGSIZE socket option: libzmq 4.3.5 counts CURVE's overhead too."""
+"""The matching MAXMSGSIZE socket option: libzmq 4.3.5 counts CURVE's overhead too.
+
+See findings/zeromq_curve_counts_against_limit.sh.
+"""
 
 MAX_WAIT_MS = 10_000
 """The longest allowed long poll."""

@@ -10,4 +10,9 @@ wasmtime's count of instructions, so a slow computer gives the same result as a 
 - `image` builds the image: the interpreter and `resources/sandbox`, compiled to machine code.
 
 Start with `process.Sandbox.run`, then read `autograder`.
+
+The image already has the standard library, pytest and the code that drives a run loaded, because loading them
+would take longer than a typical test. That code also hides differences between WASI and a desktop, as
+`reject_empty_path` does (findings/wasi_python_empty_path_exists.sh). `turtle` draws on a stand-in for Tk's
+canvas and returns typed shapes, so the app never parses SVG from a student's program.
 """

@@ -52,6 +52,7 @@ texModules.Configuration.Configuration.create("strict", {
 });
 
 // MathJax would give mhchem's arrows and bonds private code points, which browsers and screen readers do not know.
+// Its replacements also break some reactions (findings/mathjax_mhchem_oxidation_number.sh).
 texModules.mhchem.MhchemConfiguration.MhchemReplacements.clear();
 const arrow = (symbol) => `\\mmlToken{mo}[stretchy="true"]{${symbol}}`;
 const CHEMISTRY = {

@@ -63,7 +63,7 @@ function install(FS, files) {
 function startPython(files, options) {
   // A snapshot holds only memory. Linking extension modules before Python runs gives them the same addresses each time.
   function onRuntimeInitialized() {
-    // Pyodide restores a snapshot without making room for it.
+    // Pyodide restores a snapshot without making room for it (findings/pyodide_snapshot_of_grown_heap.sh).
     if (options._loadSnapshot) this.growMemory(options._loadSnapshot.byteLength);
     for (const [path] of files) {
       if (path.endsWith(".so")) this.loadDynamicLibrary(path, { global: false, nodelete: true }, {});

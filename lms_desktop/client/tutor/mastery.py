@@ -19,7 +19,10 @@ PASS_MARK: Final = Fraction(4, 5)
 """The share of a day's questions that must be right for its review to count as recalled."""
 MAX_INTERVAL_DAYS: Final = 365
 _REVIEW_TIME: Final = time(12, tzinfo=UTC)
-"""FSRS counts whole periods of 24 hours, so every school day is given to it at the same UTC hour."""
+"""FSRS counts whole periods of 24 hours, so every school day is given to it at the same UTC hour.
+
+See findings/fsrs_counts_whole_days.sh.
+"""
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,6 +5,8 @@ before the conversion. It drops a currency that is written `[$£-809]`, so that 
 
 It also cuts off the start of a General number that is wider than its column, so that 218/3 reads 66666667.
 Such a number is rounded as a spreadsheet does, and its column is widened if it still does not fit.
+
+See findings/office2pdf_number_formats.sh.
 """
 
 import re

@@ -56,7 +56,10 @@ def word_labels(package: OfficePackage) -> dict[Element, ListLabel]:
 
 
 def write_labels_as_text(package: OfficePackage) -> None:
-    """Replace Word's automatic numbers by text, because office2pdf shows "Task 2" as "Tb"."""
+    """Replace Word's automatic numbers by text, because office2pdf shows "Task 2" as "Tb".
+
+    See findings/office2pdf_labels_and_percentages.sh.
+    """
     word = f"{{{etree.QName(package.main).namespace}}}"
     for paragraph, label in word_labels(package).items():
         properties = paragraph.find("{*}pPr")

@@ -178,7 +178,8 @@ def _decode(image: Image.Image, binarizer: zxingcpp.Binarizer, scale: float) -> 
 def _is_transposed(barcode: zxingcpp.Barcode) -> bool:
     """Return whether a QR code was read mirrored, by comparing its modules with a regenerated code.
 
-    zxing-cpp decodes a mirrored code, but swaps two of its corners without saying so.
+    zxing-cpp decodes a mirrored code, but swaps two of its corners without saying so
+    (findings/zxing_mirrored_code_corners.sh).
     """
     seen = np.asarray(barcode.to_image(scale=1, add_quiet_zones=False)) == 0
     details: Any = barcode.extra

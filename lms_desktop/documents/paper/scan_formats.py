@@ -143,7 +143,8 @@ def _sole_jpeg(page: pypdfium2.PdfPage) -> Image.Image | None:
     try:
         image: Image.Image = part.get_bitmap().to_pil()
     except pypdfium2.PdfiumError:
-        # SANE's scanimage labels a greyscale JPEG as RGB, which PDFium refuses to decode.
+        # SANE's scanimage labels a greyscale JPEG as RGB, which PDFium refuses to decode
+        # (findings/pdfium_grey_scan_is_blank.sh).
         image = open_image(bytes(part.get_data(decode_simple=True)), ("JPEG",))
     return image.convert("L" if image.mode == "L" else "RGB").rotate(-page.get_rotation(), expand=True)
 

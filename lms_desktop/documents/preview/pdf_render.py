@@ -54,6 +54,7 @@ class PdfHandler:
         self._data = request.data
         self._document = pypdfium2.PdfDocument(self._data)
         # Needed even without fields: the form environment renders annotations that lack an appearance stream.
+        # Flattening the page instead would erase them (findings/pdfium_flatten_erases_marks.sh).
         config = raw.FPDF_FORMFILLINFO(version=2)
         form = raw.FPDFDOC_InitFormFillEnvironment(self._document, config)
         self._document.formenv = pypdfium2.PdfFormEnv(form, config)

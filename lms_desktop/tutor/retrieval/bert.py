@@ -167,7 +167,8 @@ def run_each(function: Callable[[_Input], Any], inputs: Iterable[_Input]) -> Flo
 
 def _import_onnxruntime() -> ModuleType:
     """Import ONNX Runtime with its telemetry off. Raises `EncoderError`."""
-    os.environ["ORT_DISABLE_TELEMETRY"] = "1"  # `disable_telemetry_events()` would come after the first event
+    # `disable_telemetry_events()` would come too late (findings/onnxruntime_telemetry_on_import.sh).
+    os.environ["ORT_DISABLE_TELEMETRY"] = "1"
     if sys.platform == "win32" and (qt := importlib.util.find_spec("PySide6")) and qt.origin:
         os.add_dll_directory(str(Path(qt.origin).parent))  # has the C++ runtime, which Windows may lack
     try:

@@ -11,7 +11,10 @@ import qasync
 from PySide6 import QtCore, QtGui, QtWidgets  # qasync uses whichever Qt binding is already imported
 
 MAX_TIMER_S: Final = 86_400.0
-"""Qt stores timer intervals as 31-bit milliseconds, so qasync raises OverflowError at 25 days."""
+"""Qt stores timer intervals as 31-bit milliseconds, so qasync raises OverflowError at 25 days.
+
+See findings/qasync_long_waits.sh.
+"""
 
 
 async def create_qt_classes() -> None:

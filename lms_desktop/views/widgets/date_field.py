@@ -1,7 +1,8 @@
 """A text field for a date, with a calendar.
 
 Qt's `QDateTimeEdit` edits one section at a time and drops the keys that do not fit, so typing a whole date
-silently gives another date. This field keeps what is typed, and reports text that it cannot read.
+silently gives another date. After a Hindi or Arabic weekday, not even the year can be typed
+(findings/qt_date_field_weekday_length.sh). This field keeps what is typed, and reports what it cannot read.
 """
 
 from __future__ import annotations

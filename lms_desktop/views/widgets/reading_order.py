@@ -5,7 +5,8 @@ screen has to opt in. Neighbouring labels of one card share a stop: the first ta
 are its accessible description. See ADR 0104.
 
 Do not call `focusProxy()`, `nextInFocusChain()` or `QLayout.itemAt()` here. Shiboken records the result as a
-child of the object that returned it, and the garbage collector may then free part of the window.
+child of the object that returned it, and the garbage collector may then free part of the window
+(findings/pyside_focus_chain_changes_owner.sh).
 """
 
 import re

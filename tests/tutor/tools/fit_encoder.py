@@ -273,6 +273,7 @@ def _class_weights(intents: Tensor) -> Tensor:
 
 def _to_float16(tensors: Mapping[str, Tensor]) -> dict[str, np.ndarray[Any, Any]]:
     # C order, because safetensors writes an array's memory as it is.
+    # safetensors scrambles a column-major array (findings/safetensors_transposed_array.sh).
     return {name: tensor.numpy().astype(np.float16, order="C") for name, tensor in tensors.items()}
 
 
