@@ -1,6 +1,12 @@
 """The GPU add-on: PyTorch, transformers and sentence-transformers, which most computers never need.
 
 `frozen/environment.py` adds its folder to `sys.path`.
+
+These libraries are shipped as unpacked wheels, because they are hard to freeze: transformers imports models
+by name at run time, and PyTorch reads its own source files. Its folder's name has the versions of the app and
+of Python, so that a program ignores an add-on for another version.
+
+Schools build the add-on themselves, because releases do not redistribute NVIDIA's libraries.
 """
 
 from __future__ import annotations

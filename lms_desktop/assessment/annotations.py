@@ -1,6 +1,11 @@
 """A grader's highlights, comments and pen strokes on a submitted file or a scanned paper test.
 
 Annotations are stored separately, so the student's work is never modified.
+
+A mark on a typed answer stores a range of code points, because line breaks depend on each computer's fonts
+and a rectangle could cover another word. A change to how text files are decoded must preserve those offsets.
+Exports draw marks as page content, because PDF viewers draw annotation objects differently, and most do not
+print their comments.
 """
 
 from collections.abc import Iterable, Sequence

@@ -3,6 +3,10 @@
 The score of each criterion is a multi-value register (Shapiro et al., 2011, "A comprehensive study of
 Convergent and Commutative Replicated Data Types"). Graders' copies therefore merge in any order, and
 concurrent choices on one criterion are all kept until a grader chooses again.
+
+The scores are stored inside the encrypted grade, at a fixed width. A record per applied item would show every
+machine how many deductions a student received. For the same reason, a change of points rewrites every scored
+grade, and not only those with that item.
 """
 
 from collections.abc import Iterable

@@ -2,6 +2,9 @@
 
 Every file becomes a test, a support file or part of the model solution, or is skipped with a reason. All are
 hidden from students, except Kattis's samples and nbgrader's visible cells, which their formats make public.
+
+A module counts as part of the model solution unless there is evidence that it is a helper, because a solution
+among the support files would be published.
 """
 
 import ast

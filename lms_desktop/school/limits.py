@@ -1,4 +1,9 @@
-"""Limits on user input and stored data. Lengths are in characters."""
+"""Limits on user input and stored data. Lengths are in characters.
+
+Every node checks these limits when it replays the log, so one that a released rule uses can never change.
+Counts per command keep the command within `MAX_BODY_BYTES`. Counts per student or course stop one person's
+modified app from filling every computer's disk.
+"""
 
 MAX_NAME_LENGTH = 200
 MAX_USERNAME_LENGTH = 64

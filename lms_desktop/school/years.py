@@ -5,6 +5,9 @@ without terms has no years.
 
 Only this module decides whether something is finished. That depends on a stored flag and never on the date,
 so a wrong clock cannot freeze or reopen a year. The commands are in `school.gradebook.calendar`.
+
+Years are stored, and not inferred from due dates, so that preparing the next year cannot change the last one.
+Rules take an entry's date in UTC, so that all nodes agree on the current year.
 """
 
 from collections.abc import Sequence

@@ -10,6 +10,9 @@ A page stores a role as an HTML block around ordinary Markdown:
 
 Roles can be nested, as a solution is in a worked example. A role never hides anything: whoever can
 read a page can read its solutions.
+
+A plain CommonMark reader would display the markers of pandoc's fenced divs or GitHub's alerts. A separate
+record of positions would become wrong whenever the page was edited as Markdown.
 """
 
 import re

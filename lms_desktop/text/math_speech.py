@@ -1,7 +1,12 @@
 """Writes school formulas as words for screen readers, in the manner of ETS's ClearSpeak.
 
 Anything longer than one term is closed with words such as "end fraction", so that the wording is unambiguous.
-A pause alone should never carry meaning. ADR 0064 compares these rules with the libraries for this job.
+A pause alone should never carry meaning. It is easily missed at a high speech rate.
+
+Two libraries do this job. Speech Rule Engine 4.1.5 lacks Arabic and Portuguese, and its ClearSpeak gives "the
+root of x + 1" and "the root of x, plus 1" the same words. MathCAT 0.7.6 reads better, but has no wheel and
+lacks four of the app's languages. Both misread Unicode powers and decimal commas. Reconsider MathCAT when it
+has wheels and those languages, because it would also bring braille.
 """
 
 import re

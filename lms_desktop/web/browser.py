@@ -3,6 +3,9 @@
 from the page   {type: "start", link}, {type: "wake", link},
                 {type: "call", id, name, parameters}, {type: "cancel", id}
 to the page     {id, result}, {id, progress}, {id, error}, {event, detail}
+
+Only the page opens IndexedDB. In WebKit, a worker that ends during a transaction can block the database even
+after a reload, whereas the page can abort its own transactions as it leaves.
 """
 
 import asyncio

@@ -5,6 +5,9 @@ is added to a screen later is left out by default. It never has the content of a
 
 An index has the version of each assignment that each copy shows. Storing a copy deletes those that show
 another version, so that an assignment never has its old due date under a list with the new one.
+
+Stored copies survive an update of the page, and name the functions that fill their parts. Do not rename those
+functions, and give their new arguments defaults.
 """
 
 import asyncio

@@ -2,6 +2,9 @@
 
 An image's URL contains its key, so whoever can read a text can see its images, and nobody else. Saving,
 publishing or copying a text therefore needs no work on its images.
+
+The key is a MAC of the image under its author's secret, so repeating an import stores nothing new, and nobody
+else can confirm a guess. Nodes cannot read drafts, so they keep every image until its upload is erased.
 """
 
 import asyncio

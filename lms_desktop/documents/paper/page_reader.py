@@ -1,4 +1,9 @@
-"""Identifies, straightens and reads the printed pages in one image of a scan, in the scan subprocess."""
+"""Identifies, straightens and reads the printed pages in one image of a scan, in the scan subprocess.
+
+Small answer sheets are cut apart and scanned in any arrangement, so each is an ordinary page of the layout.
+Printing four full pages on one side instead would halve the bubbles, and move the corner codes into the
+printer's margin.
+"""
 
 import math
 from collections.abc import Sequence

@@ -8,6 +8,9 @@ interrupted transfer resumes where it stopped.
 
 A peer that times out is avoided briefly. One that sends invalid data is avoided for ten minutes, unless the
 target position is itself unverified.
+
+Blobs share only the choice of peers with this module. Their chunks can arrive in any order, whereas a
+segment's payloads are written in order, and can differ between machines after a purge.
 """
 
 import asyncio

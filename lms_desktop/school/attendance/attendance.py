@@ -2,6 +2,14 @@
 
 A mark is one student's attendance status. Each version of the record holds only the marks that one save
 changed. `client.attendance.merging` combines the versions.
+
+Every machine sees a record's size and whom it is about, so one record per absence would reveal who was
+absent. A version therefore has a fixed-width entry for every student. The slot is derived from the lesson's
+date and number, so two offline computers choose the same one. The merge needs every version, so nodes reject
+saves beyond a limit instead of pruning old ones.
+
+Teaching assistants cannot read a lesson, because it covers students outside their groups. An erased student's
+marks are hidden but stay in the records, because rewriting those would need an instructor's keys.
 """
 
 from enum import IntEnum

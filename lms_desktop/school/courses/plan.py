@@ -7,6 +7,10 @@ concurrent move may refer to it.
 
 A section extends to the next section. The plan holds no titles, so of a draft it reveals only the position
 and whether it is a section.
+
+A move names its items, a section and a neighbour, instead of replacing the whole order, so two instructors'
+concurrent moves both apply. Moving an unknown ID reserves its place, so placing an item and creating it can
+commit in either order.
 """
 
 from collections.abc import Mapping, Sequence

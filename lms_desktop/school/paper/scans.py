@@ -1,4 +1,8 @@
-"""Scanned pages, and the printed pages that staff accepted as lost. Students can read neither."""
+"""Scanned pages, and the printed pages that staff accepted as lost. Students can read neither.
+
+Whose each page is, its *placement*, is not encrypted. Nodes can therefore keep a page out of two scripts, and
+find a student's pages for an erasure.
+"""
 
 from typing import Annotated, Final
 

@@ -1,4 +1,11 @@
-"""The results of a student's practice, from which apps derive their mastery of each skill."""
+"""The results of a student's practice, from which apps derive their mastery of each skill.
+
+Each batch of results is an immutable record with a random slot and a fixed size, so the batches form a
+grow-only set. One record with the current state would lose an update whenever two computers saved at once.
+One record per skill would show every node which skills a student repeats, and so which they got wrong.
+
+The student's app has the answer key and reports its own results, so they must never be used for grades.
+"""
 
 from typing import Annotated, Final
 

@@ -6,6 +6,9 @@ status, count and late deduction treats it like their own. The partner gets no k
 
 A student's own submission always wins: they cannot be confirmed while they have one, and making one ends
 their confirmation. A shared submission is therefore never shared onwards.
+
+Nodes cannot read grades, so the grader's app copies the submitter's grade into an ordinary draft of the
+partner. Each grade thus belongs to one student, and releases, regrades and erasure need no special case.
 """
 
 from enum import IntEnum

@@ -2,6 +2,10 @@
 
 Weights are stored in float16. The token table, which is most of each model, is stored in int8 with a scale
 per token. ONNX Runtime and sentence-transformers read the same files.
+
+For ONNX Runtime, linear layers are rounded to int8 and activations are scaled per token. On 66 sentences,
+that gave a mean cosine of 0.999 to float32, against 0.996 for plain dynamic quantization. `MatMulNBits` was
+closer still, but took 1.5 times as long.
 """
 
 import importlib.util

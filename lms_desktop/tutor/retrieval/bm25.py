@@ -2,6 +2,8 @@
 
 Character n-grams tolerate misspellings and inflection in any language (McNamee and Mayfield, 2004). IDF is
 computed per course, so "river" carries little weight in a course about rivers.
+
+SQLite's full-text search stems only English, and weighs terms across all courses.
 """
 
 import math

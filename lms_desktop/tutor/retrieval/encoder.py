@@ -3,6 +3,10 @@
 The model is MiniLM, a 12-layer BERT with hidden size 384 (Wang et al., 2020), distilled so that translations
 of a sentence in 50 languages have similar embeddings (Reimers and Gurevych, 2020). Both backends agree
 closely enough to share an index and the classifiers' thresholds.
+
+Questions are encoded with a LoRA adapter that was trained on informal questions, and passages with the
+published weights, so retraining the adapter leaves indexes valid. Two multilingual Granite encoders matched
+MiniLM in English, but lost 12 to 16 points of top-3 accuracy in Polish and Turkish.
 """
 
 import copy

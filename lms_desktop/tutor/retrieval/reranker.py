@@ -2,6 +2,9 @@
 
 A cross-encoder reads the question and the text together, which is more accurate than comparing embeddings,
 but too slow for more than a few passages. An installation needs one of the `RERANKERS`.
+
+The full weights are downloaded, although a smaller 8-bit file exists, because the thresholds were measured
+with them and both backends can read them.
 """
 
 from collections.abc import Sequence

@@ -2,7 +2,10 @@
 
 A screen reader speaks only the focused widget, so while one is running, static text is a tab stop too. No
 screen has to opt in. Neighbouring labels of one card share a stop: the first takes the focus, and the others
-are its accessible description. See ADR 0104.
+are its accessible description.
+
+Qt's own tab order is the order in which widgets were created, so this module walks the layouts at each key
+press instead.
 
 Do not call `focusProxy()`, `nextInFocusChain()` or `QLayout.itemAt()` here. Shiboken records the result as a
 child of the object that returned it, and the garbage collector may then free part of the window

@@ -3,6 +3,8 @@
 A grade for the wrong student is easy to miss, so a row needs a whole name or an identifier that fits exactly
 one student. The columns that hold them are found by comparing their cells with the class, which works in any
 language. A column whose meaning is in doubt gets no role, and the user chooses one in the preview.
+
+Names are not matched approximately, because siblings' names differ as little as misspellings do.
 """
 
 import re

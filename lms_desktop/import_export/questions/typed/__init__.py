@@ -7,4 +7,6 @@
    It asks `unlabelled` for options that have no letters.
 5. `keys` finds the keys that the text states. A key that is unclear or contradicted is left to the teacher.
 6. `items` builds the questions. Start with `items.read_typed_test`.
+
+No language model is used, because it would answer the questions instead of reading their keys.
 """
