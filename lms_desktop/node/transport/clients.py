@@ -257,6 +257,8 @@ class RpcClient:
         self._last_call_id = 0
         self.is_tcp_connected = False
         """The peer was seen to accept the connection, although the CURVE handshake may be unfinished."""
+        self._is_reconnecting = False
+        """libzmq reports a closed connection before it stops accepting, and discarding, messages for it."""
         self.dealer = _Dealer(context, keys, server_key, address, FILES_LIMITS, self._receive)
         self._channel = Channel(self.dealer.write, timeouts, is_wanted=self._pending.__contains__)
         self._monitor = self.dealer.socket.get_monitor_socket(zmq.EVENT_CONNECTED | zmq.EVENT_DISCONNECTED)
@@ -332,6 +334,8 @@ class RpcClient:
 
     def _try_send(self, call_id: int, header: bytes, body: bytes, is_split: bool) -> bool:
         """Send a call and restart its timer, or return False if the connection is not ready."""
+        if self._is_reconnecting:
+            return False
         if is_split:
             is_sent = self.dealer.is_writable and self._channel.send(header, body, call_id)
         else:
@@ -372,6 +376,7 @@ class RpcClient:
     def _on_connection_event(self) -> None:
         event = parse_monitor_message(self._monitor.recv_multipart(zmq.NOBLOCK))["event"]
         self.is_tcp_connected = event == zmq.EVENT_CONNECTED
+        self._is_reconnecting = not self.is_tcp_connected
         if self.is_tcp_connected:
             return
         self._channel.reset()

@@ -157,6 +157,25 @@ async def test_request_succeeds_after_the_connection_drops_within_a_response() -
 
 
 @async_test
+async def test_retry_is_not_written_to_the_connection_that_just_dropped(monkeypatch) -> None:
+    async with slow_pair(b"") as (client, link):
+        [rpc_client] = client.transport._rpc_clients[2].values()
+        rpc_client.is_tcp_connected = True  # The first connection can precede the monitor.
+        write = rpc_client.dealer.write
+        # libzmq reports the disconnection first, and accepts and discards messages for a moment afterwards.
+        monkeypatch.setattr(
+            rpc_client.dealer, "write", lambda frames: not rpc_client.is_tcp_connected or write(frames)
+        )
+        link.freeze_last_active()
+        first = asyncio.create_task(client.transport.request(2, GetFreeSpace(), WAIT_S))
+        await eventually(lambda: rpc_client._pending)
+        await link.disconnect()
+        with pytest.raises(PeerError):
+            await first
+        assert await client.transport.request(2, GetFreeSpace(), WAIT_S) == 7
+
+
+@async_test
 async def test_slow_source_becomes_the_last_choice() -> None:
     timeouts = Timeouts(transfer_request_timeout_s=WAIT_S, transfer_slow_after_s=0.5)
     async with connected_endpoints(1, 2, 3, timeouts=timeouts) as (client, slow, fast):
