@@ -78,7 +78,7 @@ def test_an_unshuffled_question_paper_can_be_printed_again_as_a_pdf(questions: P
 
 
 def test_a_question_file_is_read_within_limits(questions, tmp_path, monkeypatch, capsys):
-    monkeypatch.setattr(question_files, "READ_LIMITS", ResourceLimits(seconds=0.01, memory=3 << 30))
+    monkeypatch.setattr(question_files, "READ_LIMITS", ResourceLimits(seconds=300.0, memory=1))
     assert run_print(questions, tmp_path / "out", "--copies", 1) == 2
     assert "too much time or memory" in capsys.readouterr().err
 
