@@ -197,7 +197,9 @@ def wait_for_nodes(demo: subprocess.Popen[str], count: int) -> list[int]:
             if len(listening) >= count:
                 return listening
         time.sleep(0.1)
-    raise AssertionError("the demo's machines did not start")
+    demo.terminate()  # It prints why its school could not be set up when it exits.
+    output, _ = demo.communicate(timeout=100)
+    raise AssertionError(f"the demo's machines did not start:\n{output}")
 
 
 def shadowed_libraries(bundle: Path, process: int) -> set[str]:

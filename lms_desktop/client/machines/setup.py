@@ -166,6 +166,7 @@ async def create_school(  # noqa: PLR0913
     )
     await link.call(CreateSchool(genesis.raw, envelopes), timeout_s=_CREATE_TIMEOUT_S)
     await link.hello()
+    await _wait_for_first_election(link)
     person = Person(FIRST_ADMINISTRATOR, username, name, Role.ADMINISTRATOR, 1)
     session = Session(
         link,
@@ -175,6 +176,18 @@ async def create_school(  # noqa: PLR0913
         user_data,
     )
     return CreatedSchool(session, passphrase)
+
+
+async def _wait_for_first_election(link: NodeClient) -> None:
+    """Until then the school counts as offline, which would refuse the administrator's first steps.
+
+    It gives up quietly, because the school exists and its passphrase must be shown.
+    """
+    deadline = time.monotonic() + _CREATE_TIMEOUT_S
+    while time.monotonic() < deadline:
+        if (await link.call(GetStatus())).quorum:
+            return
+        await asyncio.sleep(_POLL_INTERVAL_S)
 
 
 async def join_school(link: NodeClient, *, provisioning: Path, timeout_s: float = 60.0) -> SetupStatus:
