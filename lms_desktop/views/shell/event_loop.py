@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import deque
 from collections.abc import Callable
 from contextvars import Context
 from typing import Any, Final
@@ -30,8 +31,27 @@ async def create_qt_classes() -> None:
                 await asyncio.sleep(0)
 
 
+class _PostponableHandle(asyncio.Handle):
+    """A callback that waits while a task is in the middle of a step.
+
+    Native dialogs and shell calls on Windows deliver Qt's timers before they return. asyncio cannot run one
+    task inside another, and a task whose step it refuses is never resumed.
+    """
+
+    __slots__ = ()
+    _loop: QtEventLoop
+
+    def _run(self) -> None:
+        loop = self._loop
+        loop.ready.append(self)
+        while loop.ready and asyncio.current_task(loop) is None:
+            handle = loop.ready.popleft()
+            if not handle.cancelled():
+                asyncio.Handle._run(handle)
+
+
 class QtEventLoop(qasync.QEventLoop):
-    """A qasync loop that supports delays of any length.
+    """A qasync loop that supports delays of any length, and survives nested Qt event loops.
 
     To wait for a wall-clock time use `DeadlineTimer` instead, because the computer may sleep in between.
     """
@@ -41,13 +61,15 @@ class QtEventLoop(qasync.QEventLoop):
     ) -> None:
         """Delays above `max_timer_s` are split over several timers. `already_running` goes to qasync."""
         self._max_timer_s = max_timer_s
+        self.ready: deque[asyncio.Handle] = deque()
+        """The callbacks that are due, in order."""
         super().__init__(app, already_running=already_running)
 
     def call_later(
         self, delay: float, callback: Callable[..., Any], *args: Any, context: Context | None = None
     ) -> asyncio.Handle:
         """Schedule a callback. `call_at`, `asyncio.sleep` and `asyncio.timeout` all go through this."""
-        handle = asyncio.Handle(callback, args, self, context)
+        handle = _PostponableHandle(callback, args, self, context)
         if delay <= self._max_timer_s:
             return self._add_callback(handle, delay)  # skips qasync's inspection and logging
         self._schedule_next_timer(handle, self.time() + delay)
@@ -61,5 +83,4 @@ class QtEventLoop(qasync.QEventLoop):
             super().call_later(self._max_timer_s, self._schedule_next_timer, handle, when)
 
     def _run_handle(self, handle: asyncio.Handle) -> None:
-        if not handle.cancelled():
-            handle._run()
+        handle._run()

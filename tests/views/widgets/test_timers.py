@@ -7,6 +7,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from PySide6.QtCore import QEventLoop, QTimer
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.formatting import now_ms, set_cluster_clock_offset
@@ -48,6 +49,25 @@ def test_chunked_timer_fires_on_time_and_can_be_cancelled(run: Runner) -> None:
         assert time.monotonic() - started_at >= 0.14
 
     run(main())
+
+
+def test_tasks_that_wake_during_a_native_dialog_resume_in_order(run: Runner) -> None:
+    """Like Windows' print dialog, the nested loop delivers timers while a task is in the middle of a step."""
+    order = []
+
+    async def note(name: str) -> None:
+        order.append(name)
+
+    async def main() -> None:
+        others = [asyncio.create_task(note(name)) for name in ("first", "second")]
+        dialog = QEventLoop()
+        QTimer.singleShot(50, dialog.quit)
+        dialog.exec()
+        order.append("closed")
+        await asyncio.gather(*others)
+
+    run(main())
+    assert order == ["closed", "first", "second"]
 
 
 def test_wall_clock_timer_fires_after_clock_jump(themed_app: Any, qtbot: Any, run: Runner) -> None:
