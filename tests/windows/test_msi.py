@@ -96,3 +96,6 @@ def test_an_upgrade_removes_the_old_add_on_and_replaces_every_file(tmp_path: Pat
     assert [OLD_ADDON_CODE, "0.0.0", "1.2.3", "", "768", "", "OLD_ADDON"] in read_table("Upgrade")
     assert "OLD_ADDON" in properties["SecureCustomProperties"].split(";")
     assert properties["REINSTALLMODE"] == "amus"
+    assert properties["UpgradeCode"].isupper()
+    duplicates = subprocess.check_output(["msiinfo", "export", str(installer), "DuplicateFile"], text=True)
+    assert duplicates.startswith("FileKey\t")
