@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Any, Final
 from lms_desktop.documents.text.layout import TEXT_ATTACHMENT
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.system.limited_process import limit_this_process, lower_priority
-from lms_desktop.system.subprocesses import exit_with_parent
+from lms_desktop.system.parent_pipe import exit_with_parent
 
 if TYPE_CHECKING:
     from PIL import Image

@@ -3,7 +3,6 @@
 import hashlib
 import platform
 import sys
-import tempfile
 import threading
 from collections.abc import Callable
 from contextlib import suppress
@@ -95,13 +94,16 @@ def _build(image: Path, on_progress: Callable[[str], object], stop: threading.Ev
     def build(output: Path) -> None:
         if output.exists():
             return
-        with tempfile.TemporaryDirectory(dir=image.parent, ignore_cleanup_errors=True) as folder:
-            staged = Path(folder, output.name)
+        folder = filesystem.make_staging_folder(image.parent, ".building-")
+        try:
+            staged = folder / output.name
             request = msgspec.json.encode([str(snapshot), str(staged)])
             report = run_limited("sandbox-build", request, _BUILD_LIMITS, stop)
             if not report.endswith(b"done"):
                 raise OSError(report.decode(errors="replace")[-500:])
             filesystem.replace(staged, output)
+        finally:
+            filesystem.remove_folder(folder, ignore_errors=True)
 
     while not (stop and stop.is_set()):
         with suppress(Timeout), FileLock(image.with_name("build.lock"), timeout=0.5):

@@ -31,6 +31,12 @@ NO_DIRECTORY_FSYNC_ERRNOS = frozenset({errno.EACCES, errno.EPERM, errno.EBADF, e
 """Windows cannot open a directory, and some network file systems cannot fsync one."""
 SYNCFS_FILE_SYSTEMS = frozenset({"exfat", "ext3", "ext4", "vfat", "xfs"})
 """Local drivers. On FUSE, as with ntfs-3g, and on network shares, syncfs(2) may not reach the disk."""
+SERVICE_FOLDER_MODE = 0o777 if os.name == "nt" else 0o700
+"""The mode of a private folder inside the data folder, which a command may create for the service.
+
+On Windows such a folder must inherit the data folder's ACL. With 0o700, which `tempfile.mkdtemp` also uses,
+Python would admit only administrators and the creator (https://github.com/python/cpython/issues/118486).
+"""
 MOUNT_TABLE = Path("/proc/self/mountinfo")
 
 P = ParamSpec("P")
@@ -61,6 +67,16 @@ def remove_folder(path: Path, *, ignore_errors: bool = False) -> None:
         if not ignore_errors:
             raise
         shutil.rmtree(path, ignore_errors=True)
+
+
+def make_staging_folder(parent: Path, prefix: str) -> Path:
+    """Create a folder with a unique name, for files that another account will read once they are moved.
+
+    On Windows a moved file keeps the ACL that it was created with. See `SERVICE_FOLDER_MODE`.
+    """
+    folder = parent / f"{prefix}{os.urandom(6).hex()}"
+    folder.mkdir(SERVICE_FOLDER_MODE)
+    return folder
 
 
 def remove_empty_folder(path: Path) -> None:

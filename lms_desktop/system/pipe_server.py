@@ -4,8 +4,9 @@ import os
 import sys
 import threading
 from collections.abc import Callable
-from io import BufferedReader
 from queue import SimpleQueue
+
+from lms_desktop.system.parent_pipe import take_stdin
 
 LENGTH_PREFIX_BYTES = 8
 
@@ -16,7 +17,7 @@ def serve_requests(handler: Callable[[bytes], bytes]) -> None:
     The process exits as soon as stdin closes, even in the middle of a request. Responses must not be empty.
     """
     requests: SimpleQueue[bytes] = SimpleQueue()
-    pipe = _detach_stdin()
+    pipe = os.fdopen(take_stdin(), "rb")
 
     def receive() -> None:
         while length := pipe.read(LENGTH_PREFIX_BYTES):
@@ -29,15 +30,3 @@ def serve_requests(handler: Callable[[bytes], bytes]) -> None:
         sys.stdout.buffer.write(len(response).to_bytes(LENGTH_PREFIX_BYTES))
         sys.stdout.buffer.write(response)
         sys.stdout.buffer.flush()
-
-
-def _detach_stdin() -> BufferedReader:
-    """Move the parent's pipe to a private descriptor, and leave the null device as stdin.
-
-    On Windows, importing numpy hangs while another thread waits for input on stdin.
-    """
-    pipe = os.fdopen(os.dup(0), "rb")
-    null = os.open(os.devnull, os.O_RDONLY)
-    os.dup2(null, 0)
-    os.close(null)
-    return pipe

@@ -2,10 +2,10 @@
 
 import asyncio
 import contextlib
-import os
 import signal
-import threading
 from collections.abc import Callable
+
+from lms_desktop.system.parent_pipe import on_parent_exit
 
 
 def on_stop_request(stop: Callable[[], None], *, watch_stdin: bool) -> None:
@@ -14,15 +14,10 @@ def on_stop_request(stop: Callable[[], None], *, watch_stdin: bool) -> None:
     for signum in (signal.SIGINT, signal.SIGTERM):
         with contextlib.suppress(NotImplementedError):  # On Windows, the runner handles Ctrl+C itself.
             loop.add_signal_handler(signum, stop)
+
+    def stop_from_thread() -> None:
+        with contextlib.suppress(RuntimeError):  # The loop has already closed.
+            loop.call_soon_threadsafe(stop)
+
     if watch_stdin:
-        threading.Thread(target=_stop_on_stdin_eof, args=(loop, stop), daemon=True).start()
-
-
-def _stop_on_stdin_eof(loop: asyncio.AbstractEventLoop, stop: Callable[[], None]) -> None:
-    """Stop when stdin closes, which happens however the parent exits."""
-    with contextlib.suppress(OSError, ValueError):
-        # Avoid sys.stdin: its buffer lock is unsafe in a daemon thread at interpreter shutdown.
-        while os.read(0, 4096):
-            pass
-    with contextlib.suppress(RuntimeError):  # The loop has already closed.
-        loop.call_soon_threadsafe(stop)
+        on_parent_exit(stop_from_thread)

@@ -159,7 +159,7 @@ def offer_waiting_changes(data: Path, ledger: LedgerView, content: bytes) -> Off
         items = [_to_item(change) for change in offered if change.first_new_person == first_new_person]
         suffix = "" if first_new_person is None else f".{first_new_person}"
         folder = data / (outbox_db.FROM_BACKUPS_FOLDER + suffix)
-        folder.mkdir(mode=0o700, exist_ok=True)
+        folder.mkdir(mode=filesystem.SERVICE_FOLDER_MODE, exist_ok=True)
         with closing(outbox_db.connect(folder / outbox_db.FILE_NAME)) as db, db:
             db.execute("BEGIN IMMEDIATE")
             db.executemany(outbox_db.INSERT_ITEM, [item.to_row() for item in items])

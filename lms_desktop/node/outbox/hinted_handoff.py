@@ -33,6 +33,7 @@ from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.people.people import active_signing_key
 from lms_desktop.school.rules import has_trait
 from lms_desktop.school.schema import Trait
+from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import MAX_ATTESTATIONS, Envelope
 from lms_desktop.trust.manifest import Manifest
 
@@ -68,7 +69,7 @@ class HintedHandoff:
     ) -> None:
         self._unconfirmed = unconfirmed
         folder = outbox.folder / HANDOFF_DIR
-        folder.mkdir(mode=0o700, exist_ok=True)
+        folder.mkdir(mode=filesystem.SERVICE_FOLDER_MODE, exist_ok=True)
         # A separate outbox, so that other computers' items cannot use up the room for work written here.
         self._held = Outbox.open(folder, now_ms=host.clock.utc_ms)
         self._host = host

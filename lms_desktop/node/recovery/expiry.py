@@ -190,7 +190,7 @@ def _archives_may_have_work(folder: Path, cluster: ClusterInfo) -> bool:
 def _delete(folder: Path, path: Path) -> None:
     """Move the copy away first, because a half-deleted archive would be reported as damaged work."""
     deleting = folder / _DELETING_FOLDER
-    deleting.mkdir(mode=0o700, exist_ok=True)
+    deleting.mkdir(mode=filesystem.SERVICE_FOLDER_MODE, exist_ok=True)
     filesystem.replace(path, deleting / path.name)
     filesystem.remove_folder(deleting)
     _log.info("deleted %s, which had expired", path.name)

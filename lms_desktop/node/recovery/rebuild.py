@@ -183,7 +183,7 @@ def save_evidence(folder: Path, report: dict[str, Any], clock: Clock = SYSTEM_CL
     if any(_deduplication_key(saved) == _deduplication_key(report) for saved in existing.values()):
         return
     target = unique_timestamped_path(folder / EVIDENCE_PREFIX, clock)
-    target.mkdir(mode=0o700)
+    target.mkdir(mode=filesystem.SERVICE_FOLDER_MODE)
     filesystem.write_atomically(target / REPORT_FILE, json.dumps(report, indent=1).encode("ascii"), 0o600)
     first = next(
         (path for path, saved in existing.items() if saved.get("incarnation") == report["incarnation"]), None

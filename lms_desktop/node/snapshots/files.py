@@ -30,7 +30,7 @@ def write_snapshot(
     path: Path, manifest: SnapshotManifest, chunks: Iterable[bytes], stop: threading.Event
 ) -> SnapshotManifest | None:
     """Write a snapshot atomically. Return `manifest` with its chunks, or None once `stop` is set."""
-    path.parent.mkdir(mode=0o700, exist_ok=True)
+    path.parent.mkdir(mode=filesystem.SERVICE_FOLDER_MODE, exist_ok=True)
     temp_path = path.with_suffix(".tmp")
     try:
         with temp_path.open("wb") as file:

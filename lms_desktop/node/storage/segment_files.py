@@ -64,7 +64,7 @@ class SegmentDirectory:
 
     def create_temp(self, name: str) -> str:
         if not self._folder.is_dir():
-            self._folder.mkdir(mode=0o700)
+            self._folder.mkdir(mode=filesystem.SERVICE_FOLDER_MODE)
             filesystem.fsync_directory(self._folder.parent)
         temp_name = f"{name}{_TEMP_SUFFIX}{next(self._temp_ids)}"
         (self._folder / temp_name).touch(0o600)

@@ -68,6 +68,7 @@ from lms_desktop.school.machines.machines import gpu_host_ids, host_gets_model
 from lms_desktop.school.messages.tutor_sources import class_answers_checksum
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.rules import active_rules_version
+from lms_desktop.system import filesystem
 from lms_desktop.system.filesystem import remove_folder
 from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.wire import at_version, encode
@@ -96,7 +97,7 @@ class TutorService:
         self._db = db
         self._transport = transport
         folder = me.folder / "tutor"
-        folder.mkdir(mode=0o700, exist_ok=True)
+        folder.mkdir(mode=filesystem.SERVICE_FOLDER_MODE, exist_ok=True)
         self._supervisor = WorkerSupervisor(
             transport.context,
             transport.authenticator,

@@ -74,6 +74,19 @@ def grant_read_to_users(path: Path) -> None:
     _set_dacl(path, f"(A;{'OICI' if path.is_dir() else ''};{_READ_EXECUTE};;;{_USERS})", inherits=True)
 
 
+def restore_inheritance(folder: Path) -> None:
+    """Give a folder tree its parent's permissions, if it has stopped inheriting them.
+
+    Raises:
+        OSError: The ACL cannot be read or set.
+    """
+    with _as_os_error(folder):
+        descriptor: Any = win32security.GetNamedSecurityInfo(str(folder), _FILE, _DACL_INFO)
+        control, _revision = descriptor.GetSecurityDescriptorControl()
+    if control & win32security.SE_DACL_PROTECTED:
+        _set_dacl(folder, f"(A;OICI;{_FULL_CONTROL};;;{service_sid()})", inherits=True)
+
+
 def find_untrusted_accounts(path: Path, rights: int) -> list[str]:
     """Return the names of unexpected accounts that own `path` or hold any right in the mask `rights`.
 

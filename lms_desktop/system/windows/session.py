@@ -13,6 +13,7 @@ from typing import Any
 APP_ID = "LMS.Desktop"
 """AppUserModelID. Must match the Start menu shortcut, which gives notifications their name and icon."""
 ANY_PROCESS = -1  # ASFW_ANY
+_FIRST_SHUTDOWN_LEVEL = 0x3FF  # The highest that is not reserved for the system.
 
 _dll: Any = ctypes.windll  # type: ignore[attr-defined]
 
@@ -27,6 +28,14 @@ def register_restart() -> None:
     _dll.kernel32.RegisterApplicationRestart(
         ctypes.c_wchar_p(subprocess.list2cmdline(sys.orig_argv[1:])), ctypes.c_ulong(0)
     )
+
+
+def close_before_subprocesses() -> None:
+    """Have Windows end this process first at log-off, so that its node is still there to save the last edit.
+
+    Processes end in the order of their shutdown levels, highest first, and all start with 0x280.
+    """
+    _dll.kernel32.SetProcessShutdownParameters(ctypes.c_ulong(_FIRST_SHUTDOWN_LEVEL), ctypes.c_ulong(0))
 
 
 def allow_foreground_change() -> None:

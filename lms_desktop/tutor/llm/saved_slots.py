@@ -81,7 +81,7 @@ class SavedSlots:
         marker = self.folder / _MODEL_FILE
         with self._lock:
             try:
-                self.folder.mkdir(mode=0o700, exist_ok=True)
+                self.folder.mkdir(mode=filesystem.SERVICE_FOLDER_MODE, exist_ok=True)
                 if not marker.exists() or marker.read_bytes() != model.encode():
                     self._delete_where(lambda _file: True)
                     filesystem.write_atomically(marker, model.encode(), 0o600)

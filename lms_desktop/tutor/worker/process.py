@@ -41,7 +41,7 @@ from lms_desktop.protocol.tutor import (
 )
 from lms_desktop.resources import resource
 from lms_desktop.system.filesystem import remove_folder
-from lms_desktop.system.subprocesses import exit_with_parent
+from lms_desktop.system.parent_pipe import exit_with_parent
 from lms_desktop.tutor.llm.loader import is_torch_worthwhile
 from lms_desktop.tutor.llm.model_store import active_model_path
 from lms_desktop.tutor.llm.saved_slots import SavedSlots
