@@ -94,9 +94,22 @@ Test-That 'Defender' {
     Get-MpComputerStatus | Select-Object RealTimeProtectionEnabled, AMProductVersion, IsTamperProtected | Format-List
 }
 Test-That 'signature of the installer' { (Get-AuthenticodeSignature $Installer.FullName).Status }
-Test-That 'installed' {
-    Invoke-Installer "/i `"$($Installer.FullName)`""
-} { param($actual) $actual -match '^status (0|3010) ' }
+$succeeded = { param($actual) $actual -match '^status (0|3010) ' }
+$key = Join-Path $Data 'machine.key'
+Test-That 'the previous release is installed' {
+    $previous = Get-ChildItem (Join-Path $PSScriptRoot 'previous') -Filter 'lms-desktop_*.msi' | Select-Object -First 1
+    Invoke-Installer "/i `"$($previous.FullName)`""
+} $succeeded
+Test-That 'it has made its key' { Wait-Until { Test-Path $key } 60 }
+$marker = Join-Path $Data 'acceptance-test.txt'
+Set-Content -Path $marker -Value 'Written before the upgrade.' -ErrorAction SilentlyContinue
+Test-That 'upgraded' { Invoke-Installer "/i `"$($Installer.FullName)`"" } $succeeded
+Test-That 'the upgrade kept the data' { (Test-Path $marker) -and (Test-Path $key) } { param($actual) $actual }
+Remove-Item $marker -ErrorAction SilentlyContinue
+Test-That 'the windowed program is there' { Test-Path (Join-Path $Programs 'LMS Desktop.exe') } { param($actual) $actual }
+Test-That 'the new version runs' { & (Join-Path $Programs 'lms-desktop.exe') --version } {
+    param($actual) "$actual" -like "*$($Installer.BaseName.Split('_')[1])*"
+}
 
 Write-Line "`r`n== The service"
 Test-That 'port is open' { Wait-Until { Test-Port 47400 } 60 }
@@ -141,6 +154,11 @@ try {
     Get-CimInstance Win32_UserProfile | Where-Object { $_.LocalPath -like "*\$TestUser*" } | Remove-CimInstance
 }
 Test-That 'access to the data' { icacls $Data }
+Test-That 'folders that shut out the service' {
+    Get-ChildItem $Data -Directory -Recurse -Depth 2 |
+        Where-Object { (Get-Acl $_.FullName).Access.IdentityReference.Value -notcontains "NT SERVICE\$Service" } |
+        ForEach-Object FullName
+} { param($actual) -not $actual }
 
 Write-Line "`r`n== Firewall and Defender"
 Test-That 'rules' {
