@@ -12,7 +12,6 @@ validation:
   absolute_links: warn
   unrecognized_links: warn
   anchors: warn
-not_in_nav: /adr/0*.md
 nav:
   - Home: index.md
   - Tutorial: tutorial.md
@@ -59,10 +58,20 @@ nav:
       - daily-work/hi.md
   - Design:
       - architecture.md
-      - tutor.md
       - security.md
-      - adr/index.md
+      - design/consensus.md
+      - design/offline-writes.md
+      - design/files.md
+      - design/keys.md
+      - design/backup.md
+      - design/updates.md
+      - design/grades.md
+      - design/content.md
+      - design/quizzes.md
+      - design/home-access.md
+      - design/tutor.md
   - Reference:
+      - development/protocol.md
       - messages.md
       - limits.md
       - known-limitations.md
@@ -73,9 +82,4 @@ nav:
       - development/recipes.md
       - development/releasing.md
       - development/dependencies.md
-      - development/internals.md
-      - development/tutor-internals.md
-      - development/protocol.md
-      - development/threat-model.md
-      - development/bounds.md
       - development/limitations.md

@@ -116,10 +116,17 @@ def test_every_claim_names_a_test() -> None:
             assert re.fullmatch(r"`[\w/]+\.py::test_\w+`", test), claim
 
 
-def test_every_decision_record_is_in_the_index() -> None:
-    index = ROOT / "docs" / "adr" / "index.md"
-    listed = re.findall(r"^- \d+: .*\]\((\S+)\)$", index.read_text("utf-8"), re.MULTILINE)
-    assert sorted(listed) == sorted(path.name for path in index.parent.glob("0*.md"))
+def test_links_from_the_source_resolve() -> None:
+    for source, text in read_sources().items():
+        for path, anchor in re.findall(r"(?<![\w/])(docs/[\w/-]+\.md)(?:#([\w-]+))?", text):
+            assert (ROOT / path).exists(), f"{name(source)} names {path}"
+            assert not anchor or anchor in anchors(ROOT / path), f"{name(source)} names {path}#{anchor}"
+
+
+def test_the_architecture_links_to_every_design_page() -> None:
+    text = (ROOT / "docs" / "architecture.md").read_text("utf-8")
+    listed = re.findall(r"^\| \[[^]]+\]\(design/([\w-]+\.md)\) \|", text, re.MULTILINE)
+    assert sorted(listed) == sorted(path.name for path in (ROOT / "docs" / "design").glob("*.md"))
 
 
 def test_the_guided_reading_names_existing_functions() -> None:

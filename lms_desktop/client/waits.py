@@ -1,4 +1,7 @@
-"""Describes the changes that are in their waiting period, and cancels them (ADR 0090)."""
+"""Describes the changes that are in their waiting period, and cancels them.
+
+See docs/design/keys.md#waiting-periods.
+"""
 
 from dataclasses import dataclass
 

@@ -1,10 +1,12 @@
-"""Deletes this machine's copies of the files that have moved to a year archive (ADR 0080).
+"""Deletes this machine's copies of the files that have moved to a year archive.
 
 Nothing else deletes them, because garbage collection still sees their references. A sweep runs after the list
 of freed files changes and after every start, so a machine that was off or lost power needs no saved state.
 
 A node does not rely on the list alone. It keeps a file that has any use which is not archivable, so neither a
 late dispute nor a modified app can delete work that is still needed.
+
+See docs/design/files.md#year-archives.
 """
 
 import asyncio

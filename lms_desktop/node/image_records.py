@@ -1,4 +1,4 @@
-"""Keeps the school's verified records in a disk image, so that its clones only catch up (ADR 0125).
+"""Keeps the school's verified records in a disk image, so that its clones only catch up.
 
 `keep` moves the log and its tables to a subfolder, where nothing reads them. A clone therefore starts and
 joins like any new machine. `offer` then asks the school whether its log continues the image's. If it does,
@@ -6,6 +6,8 @@ the node restarts, and `install_if_accepted` puts the records in place of its em
 like a machine whose first download was interrupted.
 
 The records are only a cache. Whatever is wrong with them, they are set aside and the node downloads the log.
+
+See docs/design/consensus.md#guests.
 """
 
 import asyncio

@@ -1,8 +1,10 @@
-"""Compares a machine's derived tables with a replay of its log, row by row (ADR 0105).
+"""Compares a machine's derived tables with a replay of its log, row by row.
 
 The state digest covers the outcomes of entries, not the rows that they wrote. It therefore misses a wrong
 migration, and a changed value inside an intact page. The check only reads the data folder, in one
 transaction, so the node may keep running. The replay goes into a temporary database.
+
+See docs/design/updates.md#checking-the-result.
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-"""Rebuilds the only voter's damaged database from the log inside it (ADR 0094).
+"""Rebuilds the only voter's damaged database from the log inside it.
 
 `LogStorage.open` sets a damaged database aside and creates an empty one, which other machines fill from their
 peers. The only voter has no peer to ask. Most of its database is derived from the log, so the damage has
@@ -6,6 +6,8 @@ usually missed the log. That is copied with the vote and the incarnation, and re
 After a power cut the new database is still empty, and the next boot starts again.
 
 Nothing is rebuilt from a log that may be incomplete, because that would silently drop acknowledged work.
+
+See docs/design/backup.md#repair.
 """
 
 import logging

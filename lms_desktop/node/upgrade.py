@@ -2,8 +2,9 @@
 
 Each database runs the migrations that it lacks. If the derived tables still have another schema, they are
 rebuilt from the log, and must reach the state digest that they had. Nothing is committed until all of that
-has succeeded, so a power cut, a full disk or a failure leaves the data as the previous release wrote it
-(ADR 0105).
+has succeeded, so a power cut, a full disk or a failure leaves the data as the previous release wrote it.
+
+See docs/design/updates.md#migrating-the-databases.
 """
 
 import asyncio

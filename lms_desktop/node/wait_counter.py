@@ -1,4 +1,4 @@
-"""Counts waiting periods on a storage node, without trusting its clock (ADR 0090).
+"""Counts waiting periods on a storage node, without trusting its clock.
 
 A day counts once the node has run for an hour and the date has moved on. It also credits the time since the
 last counted day, but only up to a weekend, so setting the clock forward gains little. Counting needs no
@@ -7,6 +7,8 @@ resets the clock at every start, 24 hours of running count as a day.
 
 The folder ``waits`` holds the unfinished counts in one file, and an empty file for each finished count. The
 first is padded and written in advance, so that it can be overwritten in place once the disk is full.
+
+See docs/design/keys.md#waiting-periods.
 """
 
 import asyncio

@@ -1,7 +1,9 @@
-"""Queries for the replaced and deleted versions of records, which instructors can restore (ADR 0092).
+"""Queries for the replaced and deleted versions of records, which instructors can restore.
 
 Each save of an edited record names its base, so the record's versions form a tree. As in CouchDB, a leaf
-other than the current version is a conflict: somebody saved over it without having seen it (ADR 0122).
+other than the current version is a conflict: somebody saved over it without having seen it.
+
+See docs/design/offline-writes.md#concurrent-edits.
 """
 
 from collections.abc import Iterator, Mapping, Sequence

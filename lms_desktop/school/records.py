@@ -8,7 +8,9 @@ each type chooses, such as a term's ID or a random number. To *release* a versio
 key.
 
 A version that staff wrote is never destroyed by a deletion or by later saves. It is *removed*: it moves to
-``school_removed_records``, where `record_history` and data exports look for it (ADR 0092).
+``school_removed_records``, where `record_history` and data exports look for it.
+
+See docs/design/keys.md#from-a-passphrase-to-an-item.
 """
 
 from collections.abc import Mapping, Sequence
@@ -210,7 +212,7 @@ class RecordContent(ItemPlaintext):
         """Return whether staff edit and save the record whole, so that a save must name its base version.
 
         The base is the save's only part, or `NO_BASE`. `record_history` finds the versions that were replaced
-        unseen (ADR 0122).
+        unseen.
         """
         is_whole = not (cls.MERGED or cls.APPEND_ONLY)
         return is_whole and cls.EDITABLE and cls.POLICY.writers is not Writers.STUDENT

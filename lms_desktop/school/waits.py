@@ -1,8 +1,10 @@
-"""Waiting periods, which give staff time to notice and cancel a dangerous change (ADR 0090).
+"""Waiting periods, which give staff time to notice and cancel a dangerous change.
 
 A date never ends a wait, because anyone can set a clock. Each storage node counts the days on which it has
 run (`node.wait_counter`), and then sends `WaitWitness`. Only machines that had the storage role when the wait
 started are witnesses, so the author cannot supply new ones.
+
+See docs/design/keys.md#waiting-periods.
 """
 
 from collections.abc import Callable

@@ -1,11 +1,13 @@
-"""The list of files that are in year archives, and that computers therefore need not store (ADR 0080).
+"""The list of files that are in year archives, and that computers therefore need not store.
 
 An administrator's app names each file that it has read back from two drives. A file that arrived later, or
 could not be copied, is never on the list. The rules do not check what a file is used for, because manifest
 hashes are erasable and a rule must not depend on them. Each node checks that itself before it deletes a file.
 
-A *listing* is one `YearFilesFree`. It has no effect until its waiting period has ended (ADR 0090). It then
+A *listing* is one `YearFilesFree`. It has no effect until its waiting period has ended. It then
 counts only for earlier uses of its files, in the courses that had ended with its year when the wait started.
+
+See docs/design/files.md#year-archives.
 """
 
 from typing import Annotated, Final

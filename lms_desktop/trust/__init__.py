@@ -13,5 +13,5 @@ for one purpose are never valid for another.
 - `receipts`, `grade_reports`: signed evidence of submissions and grades.
 
 Other packages hold keys, but call no primitive themselves: `tests/test_architecture.py` checks that.
-`docs/development/threat-model.md` describes the threat model.
+`docs/security.md` is the threat model, and `docs/design/keys.md` explains how the keys fit together.
 """

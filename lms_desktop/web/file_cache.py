@@ -1,8 +1,10 @@
-"""The images and attachments of assignments and materials that a device keeps for use offline (ADR 0057).
+"""The images and attachments of assignments and materials that a device keeps for use offline.
 
 Files are grouped by the `screens.files.FilesAddress` of their item, and named after their content, so a
 stored file is never out of date. Each key includes its time and size. Eviction therefore reads no file, and
 tabs share no index that they could overwrite.
+
+See docs/design/home-access.md#what-a-phone-stores.
 """
 
 import asyncio

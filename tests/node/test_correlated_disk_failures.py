@@ -1,4 +1,4 @@
-"""Many disks rolled back, wiped, cloned or swapped at once, following the threat model's table.
+"""Many disks rolled back, wiped, cloned or swapped at once, as in docs/design/consensus.md.
 
 See `test_disk_rollback` for failures of a single disk.
 """

@@ -1,4 +1,7 @@
-"""Restores a former version of a record by saving it again, so that the usual rules apply (ADR 0092)."""
+"""Restores a former version of a record by saving it again, so that the usual rules apply.
+
+See docs/design/keys.md#ending-access.
+"""
 
 from collections.abc import Sequence
 from typing import TypeVar

@@ -1,8 +1,10 @@
-"""Moves a finished year's files to two drives, and attaches them again (administrators; ADR 0080).
+"""Moves a finished year's files to two drives, and attaches them again (administrators).
 
 Each direction has a long step that changes nothing in the ledger, and a short one that signs the result. The
 long step needs no keys, so it continues while the app is locked. It can be cancelled, and resumes when it is
 repeated.
+
+See docs/design/files.md#year-archives.
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-"""Declares the commands for which a window asks for the passphrase again (ADR 0090).
+"""Declares the commands for which a window asks for the passphrase again.
 
 They could take over the school or destroy its records. `tests/client/test_passphrase_policy.py` lists all the
 others, so that every new command needs a decision.

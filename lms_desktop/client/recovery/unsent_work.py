@@ -1,6 +1,8 @@
-"""One list of the work that did not arrive: lost, rejected, held or locked on this computer (ADR 0096).
+"""One list of the work that did not arrive: lost, rejected, held or locked on this computer.
 
 The list only describes items. Each source keeps its own rule about who may send, accept or discard them.
+
+See docs/design/offline-writes.md#work-that-arrives-too-late.
 """
 
 import asyncio

@@ -1,7 +1,9 @@
 """A student's table of results for one school year. Cards, transcripts and CSV files all print it.
 
 Every figure comes from issued marks. Each term keeps the coefficients with which it was issued, so its mean
-is the same on every later card (ADR 0099).
+is the same on every later card.
+
+See docs/design/grades.md#report-cards.
 """
 
 from collections.abc import Mapping, Sequence

@@ -1,8 +1,10 @@
-"""Compares the backups on a drive with this machine's log (ADR 0124).
+"""Compares the backups on a drive with this machine's log.
 
 A machine cannot decrypt its backups, but each header has the head of its log's hash chain. If the local log
 has another head at that index, or is shorter, the backup has records that exist nowhere else, as far as this
 machine knows. It is kept until the log has them, or an administrator has decided against them.
+
+See docs/design/backup.md#divergent-backups.
 """
 
 import contextlib

@@ -1,4 +1,4 @@
-"""Deletes the copies of the school's data that this machine has set aside (ADR 0012).
+"""Deletes the copies of the school's data that this machine has set aside.
 
 Archives (`before-*`), quarantined databases and divergence reports are never written again, so a later
 erasure cannot change them. They expire instead: after a month, or as soon as someone erases data, since a
@@ -7,6 +7,8 @@ repair cannot go back past that anyway. A copy that may hold the last of someone
 Ages are counted, and never calculated from dates, because one wrong clock would make a new copy look years
 old. A day counts if this machine is in step with the school and the log has an entry from that day. Nothing
 expires during a recovery, and losing the counts only keeps the copies longer.
+
+See docs/design/backup.md#work-that-a-repair-leaves-out.
 """
 
 import asyncio

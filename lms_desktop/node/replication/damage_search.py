@@ -1,4 +1,4 @@
-"""Looks for damaged pages in a running node's `ledger.db`, once per boot (ADR 0004).
+"""Looks for damaged pages in a running node's `ledger.db`, once per boot.
 
 Most tables are keyed by random IDs, so SQLite's `quick_check` visits their pages in random order. That takes
 under a second in the cache, and minutes on a hard disk. A database that `database.read_ahead` has cached is

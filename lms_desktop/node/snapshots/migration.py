@@ -1,7 +1,9 @@
-"""Converts a storage node's latest snapshot after an update has migrated its tables (ADR 0105).
+"""Converts a storage node's latest snapshot after an update has migrated its tables.
 
 Voters are updated at different log indexes, so they could not agree on a snapshot of their current tables.
 Each therefore runs the same scripts on the snapshot that they already share.
+
+See docs/design/updates.md#migrating-the-databases.
 """
 
 import logging

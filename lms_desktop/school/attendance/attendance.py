@@ -1,4 +1,4 @@
-"""Attendance: one record per lesson, for the course's instructors (ADR 0059).
+"""Attendance: one record per lesson, for the course's instructors.
 
 A mark is one student's attendance status. Each version of the record holds only the marks that one save
 changed. `client.attendance.merging` combines the versions.
@@ -10,6 +10,8 @@ saves beyond a limit instead of pruning old ones.
 
 Teaching assistants cannot read a lesson, because it covers students outside their groups. An erased student's
 marks are hidden but stay in the records, because rewriting those would need an instructor's keys.
+
+See docs/design/grades.md#grading-together.
 """
 
 from enum import IntEnum

@@ -1,8 +1,10 @@
-"""Changes by staff that arrived under a revoked, replaced or deactivated key (ADR 0056).
+"""Changes by staff that arrived under a revoked, replaced or deactivated key.
 
 Such a change may be a teacher's offline work or a thief's, so it is rejected and *held* for the course's
 instructors to review. Its content stays in the log and never takes effect. To accept it, an instructor signs
 a copy. This module keeps the review's state in ``school_rejections``.
+
+See docs/design/offline-writes.md#work-that-arrives-too-late.
 """
 
 from enum import IntEnum

@@ -1,7 +1,9 @@
-"""Rejected commands, recorded so that their authors and staff are told on every computer (ADR 0056).
+"""Rejected commands, recorded so that their authors and staff are told on every computer.
 
 Only a command that one of its author's keys signed is recorded. Like the audit log, the table has at most one
 row per log entry, and nothing that a purge would remove.
+
+See docs/design/offline-writes.md#work-that-arrives-too-late.
 """
 
 from typing import Annotated, Final

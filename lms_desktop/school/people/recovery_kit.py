@@ -5,7 +5,9 @@ registered: set-up registers it, and an administrator can suspend it. Each comma
 that it was made for and advances that state, so it cannot be replayed, even after a backup is restored.
 
 A thief may have either the kit or an administrator's key. Either one alone therefore displaces the other only
-after a waiting period (ADR 0093).
+after a waiting period.
+
+See docs/design/keys.md#the-recovery-kit.
 """
 
 from enum import IntEnum

@@ -1,8 +1,10 @@
-"""Closed terms, whose issued grades change only through a correction or an erasure (ADR 0073).
+"""Closed terms, whose issued grades change only through a correction or an erasure.
 
 The administrator who closes a term cannot read its totals, so closing only sets a mark, and the reports that
 teachers have issued become the record. A correction is a type of its own, which tells it from a report that
 was written offline. A term that has ended cannot be reopened, because that would allow unnamed changes.
+
+See docs/design/grades.md#term-reports.
 """
 
 from collections.abc import Iterable

@@ -1,4 +1,4 @@
-"""Issuing and withdrawing report cards (ADR 0092).
+"""Issuing and withdrawing report cards.
 
 A card's *seal* is what anyone may know about it: its number, student, term and the hash of its file. Seals
 are only ever added, so a number belongs to one file for ever. Nodes cannot read a card, and so cannot tell a
@@ -6,6 +6,8 @@ false one. They limit who can issue it and when, and keep the card that it repla
 
 Rules find erasures in ``school_erased``. An item's state would not do, because a replay stores it as erased
 from the start.
+
+See docs/design/grades.md#report-cards.
 """
 
 from collections.abc import Sequence

@@ -1,7 +1,9 @@
-"""Which machines may attest the arrival time of remote submissions, and for which periods (ADR 0043).
+"""Which machines may attest the arrival time of remote submissions, and for which periods.
 
 Work from home counts as submitted when it reaches the gateway, which signs that time in an *arrival proof*.
 All times are Unix time in milliseconds.
+
+See docs/design/home-access.md#arrival-proofs.
 """
 
 from typing import Final

@@ -1,7 +1,9 @@
-"""Keeps a student's rejected submission, so that staff can open, accept or dismiss it (ADR 0056).
+"""Keeps a student's rejected submission, so that staff can open, accept or dismiss it.
 
 Anyone with one of the student's old keys can cause a rejection. The amount of kept work is therefore limited,
 and it never reduces the quota for the student's accepted submissions.
+
+See docs/design/offline-writes.md#work-that-arrives-too-late.
 """
 
 from contextlib import suppress

@@ -2,7 +2,7 @@
 
 Nobody previews this import, and a timer may repeat it. So it writes only what differs, and replaces only
 grades that an earlier import wrote. It recognises those by their missing edit time, which every grade that a
-person saves has. See `list_imported_grades` and docs/adr/0130-external-graders.md.
+person saves has. See `list_imported_grades`, which must exclude any new kind of automatic grade.
 
 As on Gradescope, a total that includes unseen tests is not shown while the student can still work on it,
 because resubmitting would reveal those tests' results. Such a student is released the feedback alone, and

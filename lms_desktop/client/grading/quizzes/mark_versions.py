@@ -1,6 +1,8 @@
-"""Makes it visible when two graders mark the same answer without seeing each other's mark (ADR 0122).
+"""Makes it visible when two graders mark the same answer without seeing each other's mark.
 
 A save names the version that was on the grader's screen, not the latest one that their computer has.
+
+See docs/design/offline-writes.md#concurrent-edits.
 """
 
 from typing import Final

@@ -1,4 +1,4 @@
-"""Apart from the listed exceptions, a stolen key destroys nothing. See "A stolen key" in the threat model.
+"""Apart from the listed exceptions, a stolen key destroys nothing. See docs/security.md#a-stolen-key.
 
 The attacks come from the command registry, so a new command is tried unless `thief.EXCEPTIONS` excuses it.
 The thief leaves one administrator alone, although a real one could lock them all out.
