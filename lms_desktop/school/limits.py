@@ -116,6 +116,7 @@ MAX_STUDENT_TOPIC_VERSIONS = 100
 """Posts, replies and edits per student and topic."""
 MAX_STAFF_TOPIC_VERSIONS = 2_000
 MAX_TOPIC_KEYS = 1_000
+"""A discussion needs a new key whenever a student leaves or is reset, or its staff change."""
 MAX_TOPIC_REPORTS = 20
 """Posts that one student has reported in a topic, not counting those that staff have hidden."""
 MAX_CITATIONS = 8

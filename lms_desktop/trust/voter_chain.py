@@ -19,6 +19,7 @@ from lms_desktop.trust.statements import (
 from lms_desktop.wire import Hash, Number, Record, encode
 
 MAX_VOTER_CHANGES: Final = 2048
+"""A guest whose provisioning file is older than this many changes may have to replay the log."""
 _CHANGE_TAG: Final = domain_tag("voter-change")
 _PIN_TAG: Final = domain_tag("voter-pin")
 

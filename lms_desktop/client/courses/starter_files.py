@@ -21,6 +21,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.limits import MAX_UPLOAD_BYTES
 
 MAX_UNPACKED_FILES: Final = 500
+"""Starter ZIP files with more members stay packed, which leaves room for the student's own files."""
 
 
 @dataclass(slots=True)

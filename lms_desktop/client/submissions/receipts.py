@@ -37,6 +37,7 @@ from lms_desktop.trust.receipts import (
 from lms_desktop.wire import InvalidDataError, decode, encode
 
 MAX_PRINTED_FILES = 100
+"""The PDF's attachment lists all the files, so a longer printed list would prove nothing more."""
 _POLL_INTERVAL_S = 0.1
 _UNKNOWN_NONCE = bytes(32)
 

@@ -33,6 +33,7 @@ from lms_desktop.school import rules
 from lms_desktop.system import filesystem
 
 MAX_EVIDENCE_FOLDERS: Final = 8
+"""This incarnation's first folder is kept, and the newest ones."""
 REPORT_FILE: Final = "report.json"
 POLL_INTERVAL_S: Final = 0.1
 _log = logging.getLogger(__name__)

@@ -45,6 +45,7 @@ LOAD_TIMEOUT_S = 1_800.0  # to verify, load and warm up a language model
 MAX_STEP_S = 30.0
 SWAPPING_TIMEOUT_S = 300.0
 MAX_CRASHES = 3
+"""After this many crashes within `CRASH_WINDOW_S`, the tutor only quotes passages."""
 CRASH_WINDOW_S = 300.0
 MAX_FAILED_STARTS = 3
 LIGHT_MEMORY_LIMIT_BYTES = 1 << 30

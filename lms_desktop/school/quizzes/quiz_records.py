@@ -15,7 +15,9 @@ from lms_desktop.wire import Count, Record
 MAX_EXTRA_PERCENT: Final = 300
 MAX_EXTRA_TIME_CHANGES: Final = 20
 MAX_CHECKPOINT_BYTES: Final = 52_000
+"""A checkpoint must fit in one command. Larger answers are only autosaved until they are submitted."""
 MAX_INLINE_REVIEW_BYTES: Final = 24_000
+"""A student's results are stored in the log up to this size, and otherwise in a blob."""
 
 
 class QuizAnswerKey(RecordContent):
