@@ -55,7 +55,7 @@ from lms_desktop.school.machines import (
     lifecycle,  # noqa: F401
     machines,  # noqa: F401
 )
-from lms_desktop.school.messages import threads  # noqa: F401
+from lms_desktop.school.messages import threads, unreplied  # noqa: F401
 from lms_desktop.school.paper import decisions, placements, print_runs, returned, scans, scripts  # noqa: F401
 from lms_desktop.school.people import (  # noqa: F401
     appearance,

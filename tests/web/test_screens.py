@@ -358,9 +358,14 @@ async def test_the_safety_message_needs_no_connection_and_leads_to_an_instructor
             phone.is_online = True
             await eventually(lambda: app.status.state == "online")
             await tab.press("Tell an instructor")
+        async with phone.tab() as app:  # She closes the page, and finds her draft later.
+            tab = Tab(app)
+            await tab.open("")
+            await tab.follow("Tell an instructor")
             await tab.press("Send", text=tab.find("value"))
             (thread,) = await list_course_threads(classroom.instructor)
             assert thread.text.startswith("I need help.")
+            assert thread.is_call_for_help
 
 
 @async_test

@@ -68,11 +68,18 @@ class ThreadSummary(ThreadRow, kw_only=True):
             owe an answer, they get the student's last reply instead.
         age: How long it has been waiting, such as "3 days". Empty under a minute.
         error: Why the question cannot be decrypted. If set, `text` is empty.
+        is_call_for_help: See `calls_for_help`.
     """
 
     text: str
     age: str
     error: str
+    is_call_for_help: bool = False
+
+    @property
+    def is_unanswered_call(self) -> bool:
+        """Whether the student awaits a reply in a thread that began as a call for help."""
+        return self.is_call_for_help and self.waiting is not None
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,11 +145,15 @@ async def list_own_threads(session: Session, *, course: int | None = None) -> tu
 
 
 async def list_course_threads(session: Session, *, course: int | None = None) -> tuple[ThreadSummary, ...]:
-    """Return the threads of one or all courses that the user teaches: unanswered first, then newest."""
+    """Return the threads of one or all courses that the user teaches: unanswered first, then newest.
+
+    Unanswered calls for help precede all others.
+    """
     taught = [
         row.course for row in await list_courses(session) if row.teaches and course in (None, row.course)
     ]
-    return await _load_summaries(session, await _query_threads(session, taught))
+    summaries = await _load_summaries(session, await _query_threads(session, taught))
+    return tuple(sorted(summaries, key=lambda summary: not summary.is_unanswered_call))
 
 
 async def list_threads_with(session: Session, *, student: int) -> tuple[ThreadSummary, ...]:
@@ -242,6 +253,7 @@ async def ask_instructor(  # noqa: PLR0913
     conversation: bytes | None = None,
     pages: Sequence[Source] = (),
     quiz_item: int | None = None,
+    is_call_for_help: bool = False,
     command_id: CommandRef | None = None,
 ) -> WriteResult:
     """Start a private thread, encrypted for the student and the course staff.
@@ -250,6 +262,8 @@ async def ask_instructor(  # noqa: PLR0913
         conversation: The ID of a tutor conversation to link.
         pages: Passages of the course materials to cite.
         quiz_item: The index of a question of the quiz `assignment`.
+        is_call_for_help: Alert the staff. Until all the school's computers can read that mark, the message is
+            sent without it, because it must never be refused.
         command_id: As for `Session.send`.
 
     Raises:
@@ -259,6 +273,9 @@ async def ask_instructor(  # noqa: PLR0913
     validate_post(text, pages)
     content = QuestionContent(text.strip(), tuple(map(to_citation, pages)), quiz_item)
     staff = await session.decryptor.staff_recipient(course, session.person.number)
+    marked = replace(content, is_call_for_help=is_call_for_help)
+    if staff.gate.allows(marked):
+        content = marked
     own = session.decryptor.own_recipient()
     return await session.send(
         lambda command_id: ThreadCreate(
@@ -428,6 +445,7 @@ def _to_summary(
         text=text if len(text) <= PREVIEW_CHARS else text[: PREVIEW_CHARS - 1] + "…",
         age=_format_age(row.waiting if row.waiting is not None else row.timestamp, now, zone),
         error=str(decrypted) if isinstance(decrypted, CannotDecryptError) else "",
+        is_call_for_help=isinstance(decrypted, QuestionContent) and decrypted.is_call_for_help,
     )
 
 

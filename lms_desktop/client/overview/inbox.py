@@ -37,6 +37,7 @@ from lms_desktop.client.grading.grade_revisions import load_grade_conflicts
 from lms_desktop.client.grading.regrade_requests import list_recent_replies
 from lms_desktop.client.machines import backup as backup_api
 from lms_desktop.client.machines.machines import DAY_MS, load_overview
+from lms_desktop.client.messages.calls_for_help import list_open_calls
 from lms_desktop.client.messages.threads import list_unanswered_threads
 from lms_desktop.client.overview.dashboard import StudentOverview, load_student_overview
 from lms_desktop.client.overview.student_notices import (
@@ -147,6 +148,7 @@ class InboxKind(StrEnum):
     CONFLICT = "conflict"
     GRADE_CONFLICT = "grade_conflict"
     QUESTION = "question"
+    CALL_FOR_HELP = "call_for_help"
     LATE = "late"
     HELD = "held"
     REGRADE = "regrade"
@@ -612,7 +614,20 @@ async def _copy_course_items(session: Session) -> list[InboxItem]:
 
 
 async def _question_items(session: Session) -> list[InboxItem]:
-    return [
+    """Return an item for every open call for help, and for the longest-waiting other messages."""
+    calls = {
+        row.question: InboxItem(
+            InboxKind.CALL_FOR_HELP,
+            (InboxKind.CALL_FOR_HELP, row.question),
+            _("{name} asked for help").format(name=row.name),
+            row.course_title,
+            row.timestamp,
+            row.question,
+            row.course,
+        )
+        for row in await list_open_calls(session)
+    }
+    questions = [
         InboxItem(
             InboxKind.QUESTION,
             (InboxKind.QUESTION, thread.question, thread.last_timestamp),
@@ -623,7 +638,9 @@ async def _question_items(session: Session) -> list[InboxItem]:
             thread.course,
         )
         for thread in await list_unanswered_threads(session, limit=MAX_QUESTIONS)
+        if thread.question not in calls
     ]
+    return [*calls.values(), *questions]
 
 
 async def _topic_reply_items(session: Session) -> list[InboxItem]:

@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QBoxLayout, QSizePolicy, QWidget
 
 from lms_desktop.client.courses.announcements import mark_seen
 from lms_desktop.client.formatting import MINUTE_MS, format_full_date, format_time_ago, now_ms
+from lms_desktop.client.overview.inbox import InboxKind
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.courses import CourseRow
@@ -26,6 +27,7 @@ from lms_desktop.views.widgets.common import (
     clear_layout,
     hbox,
     label,
+    pill,
     vbox,
     wrap_layout,
 )
@@ -74,7 +76,7 @@ class DashboardPage(Page):
         self._inbox: Sequence[InboxEntry] = ()
         self._header_actions = vbox()
         self._tiles = CourseTiles(lambda route: self.context.navigate(route))
-        self._critical_cards = vbox()
+        self._critical_cards = vbox(gap=GAP)
         self._announcement_cards = vbox(gap=GAP)
         self._work_cards = vbox(gap=GAP)
         self._news_cards = vbox(gap=GAP)
@@ -167,13 +169,18 @@ class DashboardPage(Page):
         """Replace the cards and notices, preserving how far each list was expanded.
 
         Notifications are added above `news`. Critical ones get a card above everything else, where neither
-        announcements nor newer notifications can push them out of view.
+        announcements nor newer notifications can push them out of view. Only calls for help precede them.
         """
         notifications = list(enumerate(entry for entry in self._inbox if entry.is_notification))
         build_row = self._build_notification_row
+        calls = [(number, entry) for number, entry in notifications if _is_call(entry)]
+        notifications = [(number, entry) for number, entry in notifications if not _is_call(entry)]
         critical = [(number, entry) for number, entry in notifications if entry.item.kind.is_critical]
         others = [(number, entry) for number, entry in notifications if not entry.item.kind.is_critical]
-        first = list_cards("critical", _("Important"), critical, build_row, rows=MAX_CRITICAL_ROWS)
+        first = [
+            *list_cards("calls", _("Calls for help"), calls, self._build_call_row, rows=len(calls)),
+            *list_cards("critical", _("Important"), critical, build_row, rows=MAX_CRITICAL_ROWS),
+        ]
         news = [*short_cards("notifications", _("Notifications"), others, build_row), *news]
         if not (news or self._announcements):
             news = [quiet_card("inbox", "muted", _("Nothing new"))]
@@ -185,6 +192,19 @@ class DashboardPage(Page):
                     card.rows.grow_to(shown.get(card.rows.objectName(), 0))
                 box.addWidget(card)
         self._notices.set_notices(notices)
+
+    def _build_call_row(self, numbered: tuple[int, InboxEntry]) -> RowButton:
+        number, entry = numbered
+        item = entry.item
+        age = format_time_ago(item.timestamp_ms, self.zone, now_ms())
+        return dashboard_row(
+            f"call.{number}",
+            IconTile("alert", "danger", ICON_SIZE),
+            item.title,
+            join_details(item.subtitle, age, _("Stays here until an instructor replies")),
+            badge=pill(_("Reply now"), "danger"),
+            on_click=lambda: self.context.open_inbox_item(item),
+        )
 
     def _build_notification_row(self, numbered: tuple[int, InboxEntry]) -> RowButton:
         number, entry = numbered
@@ -234,6 +254,10 @@ class DashboardPage(Page):
             card = AnnouncementCard(item, self.context, origin=item.course_title or self.session.school)
             card.seen.connect(lambda item=item: self.context.run_in_background(mark_seen(self.session, item)))
             self._announcement_cards.addWidget(card)
+
+
+def _is_call(entry: InboxEntry) -> bool:
+    return entry.item.kind is InboxKind.CALL_FOR_HELP
 
 
 def _as_column(cards: QBoxLayout) -> QWidget:

@@ -274,6 +274,8 @@ class TeachingDashboard(DashboardPage):
 
     def _build_question_row(self, card: ThreadSummary) -> QWidget:
         text = " ".join(replace_tex(card.text).split()) or card.error
+        if card.is_call_for_help:  # A student at the teacher's desk must not read it in passing.
+            text = _("Private message")
         age = _("waiting {age}").format(age=card.age) if card.age else _("new")
         row = dashboard_row(
             f"question.{card.question}",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.formatting import format_time_ago, now_ms
@@ -40,7 +41,7 @@ FILTERS: tuple[tuple[str, ThreadState | str | None], ...] = (
 
 def status_badge(summary: ThreadSummary) -> tuple[str, str]:
     """Return a thread's badge text and colour: its waiting time if unanswered, otherwise its state."""
-    if summary.state is ThreadState.UNANSWERED:
+    if summary.state is ThreadState.UNANSWERED and not summary.is_call_for_help:
         return summary.age or _("New"), "warning"
     return state_badge(summary, staff=True)
 
@@ -198,4 +199,5 @@ class StaffMessagesPage(ThreadPage, ViewStateMixin):
             self.open_question(summary)
 
     def export_file_name(self, summary: ThreadSummary) -> str:
-        return f"{format_title(summary, staff=True)}.pdf"
+        # A file's name is not encrypted, so it must not reveal a call for help.
+        return f"{format_title(replace(summary, is_call_for_help=False), staff=True)}.pdf"

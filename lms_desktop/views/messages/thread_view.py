@@ -57,6 +57,8 @@ def is_sent_by_staff(summary: ThreadSummary) -> bool:
 
 def state_badge(summary: ThreadSummary, *, staff: bool) -> tuple[str, str]:
     """Return the translated label and colour of a thread's state. The label is empty if none applies."""
+    if staff and summary.is_unanswered_call:
+        return _("Needs help"), "danger"
     if not is_sent_by_staff(summary):
         text, tone = STATE_LABELS[summary.state]
         return _(text), tone
@@ -72,6 +74,8 @@ def format_topic(item: ThreadSummary | PublishedAnswer) -> str:
 
 def format_title(summary: ThreadSummary, *, staff: bool) -> str:
     """Return a thread's heading, for staff or for its student."""
+    if staff and summary.is_call_for_help:
+        return _("Call for help from {name}").format(name=summary.name)
     if not summary.is_from_staff:
         return _("Question from {name}").format(name=summary.name) if staff else _("Your question")
     if staff:

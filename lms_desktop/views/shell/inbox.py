@@ -52,6 +52,7 @@ KIND_LABELS = {
     InboxKind.CONFLICT: (N_("Conflict"), "warning"),
     InboxKind.GRADE_CONFLICT: (N_("Conflict"), "warning"),
     InboxKind.QUESTION: (N_("Question"), "accent"),
+    InboxKind.CALL_FOR_HELP: (N_("Needs help"), "danger"),
     InboxKind.REGRADE: (N_("Regrade"), "accent"),
     InboxKind.LATE: (N_("Late"), "warning"),
     InboxKind.HELD: (N_("Late"), "warning"),
@@ -106,6 +107,7 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
             return _route_for_conflict(item, role)
     assignment = Route("assignment", item.number, item.subtitle)
     question = Route("questions", 0, _("Messages"), item.number)
+    staff_question = Route("staff_questions", 0, _("Messages"), item.number)
     grading = Route("grading", item.number, item.subtitle, item.student)
     review = Route("review_posts", item.number, item.subtitle)
     return {
@@ -126,7 +128,8 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
         InboxKind.REPORTED_POSTS: review,
         InboxKind.WAITING_POSTS: review,
         InboxKind.CLASS_ANSWER: question,
-        InboxKind.QUESTION: Route("staff_questions", 0, _("Messages"), item.number),
+        InboxKind.QUESTION: staff_question,
+        InboxKind.CALL_FOR_HELP: staff_question,
         InboxKind.LATE: grading,
         InboxKind.HELD: grading,
         InboxKind.REJECTED_WORK: grading if item.number else None,
@@ -217,6 +220,8 @@ def _build_message_history(messages: Notifier, zone: str) -> tuple[QWidget, QWid
 
 
 NOTIFICATION_DURATION_MS = 8000
+URGENT_MESSAGE = N_("You have an urgent message")
+"""Announces a call for help. It names nobody, because it can appear over projected slides."""
 MARKUP_ESCAPES = str.maketrans(
     "<>", "\N{SINGLE LEFT-POINTING ANGLE QUOTATION MARK}\N{SINGLE RIGHT-POINTING ANGLE QUOTATION MARK}"
 )
@@ -226,6 +231,7 @@ class DesktopNotifier(QObject):
     """Notifies the user once of each new inbox item. Items already present at sign-in are skipped."""
 
     opened = Signal()
+    call_arrived = Signal(object)  # The `InboxItem` of a call for help, even while the window is in front.
 
     def __init__(self, window: QWidget, preferences: Preferences, person_id: int) -> None:
         super().__init__(window)
@@ -242,6 +248,9 @@ class DesktopNotifier(QObject):
         if known is None:
             return
         new = [item for item in items if item.key not in known]
+        for item in new:
+            if item.kind is InboxKind.CALL_FOR_HELP:
+                self.call_arrived.emit(item)
         is_wanted = self._preferences.shows_notifications(self._person_id)
         if new and is_wanted and not self._window.window().isActiveWindow():
             self._notify(new)
@@ -259,6 +268,9 @@ class DesktopNotifier(QObject):
         count = len(new)
         title = first.title if count == 1 else count_new_items(count)
         text = (first.detail or first.subtitle) if count == 1 else "\n".join(item.title for item in new[:3])
+        if any(item.kind is InboxKind.CALL_FOR_HELP for item in new):
+            title = _(URGENT_MESSAGE)
+            text = ""
         # Desktops parse the body (but not the title) as markup, so escape user-supplied names.
         self._tray.showMessage(
             title, text.translate(MARKUP_ESCAPES), QApplication.windowIcon(), NOTIFICATION_DURATION_MS

@@ -7,7 +7,7 @@ from functools import partial
 
 from PySide6.QtCore import QTimer, Signal
 from PySide6.QtGui import QHideEvent, QResizeEvent, QShowEvent
-from PySide6.QtWidgets import QStackedWidget, QTabWidget, QWidget
+from PySide6.QtWidgets import QApplication, QStackedWidget, QTabWidget, QWidget
 
 from lms_desktop.client.class_setup.class_teachers import is_records_keeper, omit_unneeded_classes
 from lms_desktop.client.connection.checkpoint import LedgerState
@@ -37,6 +37,7 @@ from lms_desktop.views.shell.edited_files import LOCKED_SOURCE, EditedFileCounte
 from lms_desktop.views.shell.exam_mode import ExamMode
 from lms_desktop.views.shell.header import NARROW_WIDTH, ShellHeader
 from lms_desktop.views.shell.inbox import (
+    URGENT_MESSAGE,
     DesktopNotifier,
     StatusHistoryDialog,
     build_entries,
@@ -62,7 +63,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import PROJECTOR_KEY, SESSION_SHORTCUTS
 from lms_desktop.views.widgets.focus import recover_lost_focus
-from lms_desktop.views.widgets.notifications import CONNECTION_SOURCE, Notifier
+from lms_desktop.views.widgets.notifications import CONNECTION_SOURCE, Notifier, ToastAction
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.reading_order import heading_text
 from lms_desktop.views.widgets.screen_reader import announce
@@ -128,6 +129,7 @@ class Shell(QWidget):
         self.page: Page | None = None
         self.inbox: tuple[inbox_api.InboxItem, ...] = ()
         self._notifier = DesktopNotifier(self, preferences, session.person.number)
+        self._notifier.call_arrived.connect(self._announce_call)
         self._notifier.opened.connect(self._on_notification_clicked)
         self._route = Route("")
         self._history: list[tuple[Route, int, ViewStates]] = []  # each page with its selected tab
@@ -280,6 +282,8 @@ class Shell(QWidget):
             control.setEnabled(not self.is_projecting)
         if self.is_projecting:
             self.projection_started.emit()
+        else:
+            self._notifier.update_items(self.inbox)  # what arrived meanwhile
         if self.page.can_project:
             self.page.set_projecting(self.is_projecting)
         else:
@@ -486,6 +490,11 @@ class Shell(QWidget):
         if not self.is_projecting:
             self._notifier.update_items(self.inbox)
         return self.inbox
+
+    def _announce_call(self, call: inbox_api.InboxItem) -> None:
+        open_call = ToastAction(_("Open"), lambda: self.context.open_inbox_item(call))
+        self.messages.warning(_(URGENT_MESSAGE), action=open_call, expires=False)
+        QApplication.alert(self.window())
 
     def _show_inbox(self) -> None:
         entries = build_entries(self.inbox, self.session.person.role)

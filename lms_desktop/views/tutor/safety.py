@@ -7,6 +7,7 @@ from collections.abc import Callable
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.messages import threads as api
+from lms_desktop.client.messages.calls_for_help import suggest_call_text
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
@@ -43,10 +44,7 @@ class SafetyCard(Card):
 
 
 class TellInstructorDialog(Dialog):
-    """Lets a student who may be at risk ask an instructor for help.
-
-    It sends an ordinary private message, so that the stored record does not stand out from others.
-    """
+    """Lets a student who may be at risk ask an instructor for help. See `client.messages.calls_for_help`."""
 
     def __init__(
         self, parent: QWidget, context: PageContext, course: int, assignment: int | None, message: str
@@ -63,8 +61,7 @@ class TellInstructorDialog(Dialog):
         self._session = context.session
         self._course = course
         self._assignment = assignment
-        opening = _("I need help. Please talk to me in private.")
-        self._text = text_edit("tell_instructor.text", _("Your message"), f"{opening}\n\n{message}", 150)
+        self._text = text_edit("tell_instructor.text", _("Your message"), suggest_call_text(message), 150)
         readers = _("Your instructors and teaching assistants can see this message. Other students cannot.")
         delay = _(
             "They may not see it today. If you need help now, go to an adult or call the emergency number."
@@ -75,7 +72,11 @@ class TellInstructorDialog(Dialog):
 
     async def _send(self) -> None:
         sent = await api.ask_instructor(
-            self._session, course=self._course, assignment=self._assignment, text=self._text.toPlainText()
+            self._session,
+            course=self._course,
+            assignment=self._assignment,
+            text=self._text.toPlainText(),
+            is_call_for_help=True,
         )
         if sent.is_pending:
             self.messages.warning(

@@ -122,9 +122,11 @@ class Notifier(QObject):
         """Show a success toast."""
         self._post(Notification(text, "success", hint, action=action, expires=expires))
 
-    def warning(self, text: str, *, hint: str = "", action: ToastAction | None = None) -> None:
+    def warning(
+        self, text: str, *, hint: str = "", action: ToastAction | None = None, expires: bool = True
+    ) -> None:
         """Show a warning toast."""
-        self._post(Notification(text, "warning", hint, action=action))
+        self._post(Notification(text, "warning", hint, action=action, expires=expires))
 
     def error(self, error: BaseException, source: str = "") -> None:
         """Show a persistent error toast, and log unexpected errors. `resolved(source)` dismisses it."""

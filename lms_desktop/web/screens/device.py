@@ -30,6 +30,7 @@ _DRAFTS: Final = {
     "regrade": (N_("Regrade request"), "regrade"),
     "reply": (N_("Your reply"), "thread"),
     "message": (N_("Message to the instructor"), "message"),
+    "tell": (N_("Tell an instructor"), "tell"),
     "ask": (N_("Question for the tutor"), "tutor"),
 }
 """The label and the route of each kind of autosave, by the first part of its name."""

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from typing import Final
 
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.errors import ClientError
@@ -36,6 +37,9 @@ from lms_desktop.web.elements import (
 )
 from lms_desktop.web.screens.sources import source_card
 from lms_desktop.web.sending import send_once
+
+_CALL: Final = "tell"
+"""The route and autosave prefix of a call for help. Its draft thus never opens as an ordinary message."""
 
 
 async def unread_badge(app: App) -> Element | None:
@@ -213,15 +217,36 @@ async def show_new(app: App) -> Element:
 
 async def compose(app: App, *, topic: str, text: str) -> Effect:
     """Open the form for `topic`, "course/assignment", with `text` after anything that is already in it."""
+    return await _compose(app, "message", topic, text)
+
+
+async def compose_call(app: App, *, topic: str, text: str) -> Effect:
+    """Like `compose`, for a call for help."""
+    return await _compose(app, _CALL, topic, text)
+
+
+async def _compose(app: App, route: str, topic: str, text: str) -> Effect:
     await app.session()  # Offline, stay on the screen that has the safety message.
-    if text.strip() not in (autosave := await app.load_autosave(f"message/{topic}")):
-        await app.save_autosave(f"message/{topic}", f"{autosave}\n\n{text}".strip())
-    return Effect(go=link("message", topic))
+    if text.strip() not in (autosave := await app.load_autosave(f"{route}/{topic}")):
+        await app.save_autosave(f"{route}/{topic}", f"{autosave}\n\n{text}".strip())
+    return Effect(go=link(route, topic))
 
 
 async def show_form(app: App, course: int, assignment: int) -> Element:
+    return await _form_screen(app, course, assignment, is_call=False)
+
+
+async def show_call_form(app: App, course: int, assignment: int) -> Element:
+    return await _form_screen(app, course, assignment, is_call=True)
+
+
+def _form_autosave(course: int | str, assignment: int | str, *, is_call: bool) -> str:
+    return f"{_CALL if is_call else 'message'}/{course}/{assignment}"
+
+
+async def _form_screen(app: App, course: int, assignment: int, *, is_call: bool) -> Element:
     title = (await get_course(await app.session(), course)).content.title
-    autosave = f"message/{course}/{assignment}"
+    autosave = _form_autosave(course, assignment, is_call=is_call)
     form = h(
         "form.card",
         text_field(_("Your message"), "text", autosave, await app.load_autosave(autosave), rows=7),
@@ -230,10 +255,11 @@ async def show_form(app: App, course: int, assignment: int) -> Element:
             _("They may not see it today. If you need help now, go to an adult or call the emergency number.")
         ),
         h("button.button.primary", icon("send"), _("Send")),
-        action=call("messages.send_new", course=course, assignment=assignment),
+        action=call("messages.send_new", course=course, assignment=assignment, is_call=is_call),
         data_locks=True,
     )
-    return screen(_("Message to the instructor"), form, subtitle=title, back=link("messages"))
+    heading = _("Tell an instructor") if is_call else _("Message to the instructor")
+    return screen(heading, form, subtitle=title, back=link("messages"))
 
 
 def _readers_note() -> Element:
@@ -241,11 +267,15 @@ def _readers_note() -> Element:
     return h("p.muted", text)
 
 
-async def send_new(app: App, *, course: str, assignment: str, text: str) -> Effect:
+async def send_new(app: App, *, course: str, assignment: str, text: str, is_call: bool) -> Effect:
     async def send(command_id: CommandRef) -> WriteResult:
-        about = int(assignment) or None
         return await api.ask_instructor(
-            await app.session(), course=int(course), assignment=about, text=text, command_id=command_id
+            await app.session(),
+            course=int(course),
+            assignment=int(assignment) or None,
+            text=text,
+            is_call_for_help=is_call,
+            command_id=command_id,
         )
 
-    return await _send(app, f"message/{course}/{assignment}", text, send, link("messages"))
+    return await _send(app, _form_autosave(course, assignment, is_call=is_call), text, send, link("messages"))

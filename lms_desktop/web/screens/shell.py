@@ -58,7 +58,7 @@ _TABS: Final = (
         ("courses", "course", "item", "material", "assignment", "version", "file", *_TOPIC_ROUTES),
     ),
     (N_("Grades"), "grades", ("grades", "grade", "course-grades", "report-card", *_RETURNED_ROUTES)),
-    (N_("Messages"), "inbox", ("messages", "thread", "class-answer", "new-message", "message")),
+    (N_("Messages"), "inbox", ("messages", "thread", "class-answer", "new-message", "message", "tell")),
     (N_("Tutor"), "tutor", ("tutor", "conversations", "summary", "practice")),
     (N_("Account"), "person", ("device",)),
 )
@@ -237,6 +237,7 @@ ROUTES: Final[dict[str, Callable[..., Awaitable[Element]]]] = {
     "class-answer": messages.show_class_answer,
     "new-message": messages.show_new,
     "message": messages.show_form,
+    "tell": messages.show_call_form,
     "device": device.show,
 }
 """The function for each address, as in #/course/12."""

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from lms_desktop.client.courses.course import get_assignment, get_course, list_courses
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.messages.calls_for_help import suggest_call_text
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.chat import (
     DEFERRED_MESSAGE,
@@ -206,12 +207,14 @@ async def check_typed_text(app: App, *, topic: str, message: str) -> Element | N
 
 
 def _help(message: str, topic: str, question: str) -> Element:
-    text = "\n\n".join((_("I need help. Please talk to me in private."), question))
+    text = suggest_call_text(question)
     return h(
         "section.card.help",
         h("p.verbatim", message, data_announce=bool(question)),
         h("p.muted", _("Nobody is notified unless you choose to tell an instructor.")),
-        button(_("Tell an instructor"), call("messages.compose", topic=topic, text=text), kind="primary"),
+        button(
+            _("Tell an instructor"), call("messages.compose_call", topic=topic, text=text), kind="primary"
+        ),
     )
 
 

@@ -464,6 +464,7 @@ class Story:
         thread = self.ids["thread"] = (
             await threads.ask_instructor(self.mia, course=self.course, text="By hand?")
         ).record_id
+        await threads.ask_instructor(self.yusuf, course=self.course, text="Help.", is_call_for_help=True)
         reply = await threads.post_reply(staff, question=thread, text="Yes.")
         await threads.mark_read(self.mia, item=reply.record_id)
         await threads.set_resolved(staff, question=thread)
