@@ -49,6 +49,7 @@ from lms_desktop.school.grading import (
     regrade_requests,  # noqa: F401
     rewrap,  # noqa: F401
     rubrics,  # noqa: F401
+    team_work,  # noqa: F401
 )
 from lms_desktop.school.home_access import devices, gateway, settings  # noqa: F401
 from lms_desktop.school.machines import (

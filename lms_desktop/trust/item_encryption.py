@@ -226,6 +226,17 @@ class FileKey:
             raise InvalidKeyError(f"An item key must be {KEY_BYTES} bytes, not {len(item_key)}.")
         self._key = tagged_hash(_FILE_TAG, item_key, encode(context))
 
+    def export(self) -> bytes:
+        """Return the 32 secret bytes. They open the file but not its item, whose key they are a hash of."""
+        return self._key
+
+    @classmethod
+    def from_export(cls, exported: bytes) -> Self:
+        """Return the key that `export` was called on."""
+        key = cls.__new__(cls)
+        key._key = exported
+        return key
+
     def encrypt_chunk(self, number: int, plaintext: bytes, *, last: bool) -> bytes:
         """Encrypt a chunk of up to 1 MiB. `number` is its zero-based index in the file."""
         if len(plaintext) > CHUNK_BYTES:

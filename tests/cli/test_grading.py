@@ -13,7 +13,7 @@ from lms_desktop.client.grading.feedback.annotation_store import AnnotationEdit,
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.grading.offline.grader_import import ScoreOptions, import_scores, plan_scores
-from lms_desktop.client.grading.partners import confirm_partner, remove_partner
+from lms_desktop.client.grading.partners import update_team
 from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.partners import name_partner
@@ -215,11 +215,11 @@ def test_the_grade_that_a_former_partner_gets_back_is_still_a_persons(shell: She
     asyncio.run(release_all(room))
     hand_in(room, mia)
     asyncio.run(name_partner(mia, assignment=room.assignment, student=yusuf.person.number))
-    asyncio.run(confirm_partner(room.instructor, rows(room)["mia"], yusuf.person.number))
+    asyncio.run(update_team(room.instructor, rows(room)["mia"], add=[yusuf.person.number]))
     write_results(RESULTS, "mia", 1, scored(7))
     states(shell)
     assert drafts(room) == {"mia": 700, "yusuf": 700}
-    asyncio.run(remove_partner(room.instructor, rows(room)["mia"], yusuf.person.number))
+    asyncio.run(update_team(room.instructor, rows(room)["mia"], remove=[yusuf.person.number]))
     hand_in(room, yusuf)
     write_results(RESULTS, "yusuf", 1, scored(9))
     assert states(shell)["yusuf"] == "kept"
@@ -324,13 +324,13 @@ def test_a_partner_who_is_confirmed_later_is_released_the_same_grade(shell: Shel
     asyncio.run(name_partner(mia, assignment=room.assignment, student=yusuf.person.number))
     write_results(RESULTS, "mia", 1, {"tests": TESTS})
     states(shell, "--release")
-    asyncio.run(confirm_partner(room.instructor, rows(room)["mia"], yusuf.person.number))
+    asyncio.run(update_team(room.instructor, rows(room)["mia"], add=[yusuf.person.number]))
     states(shell, "--release")
     assert seen_by(room, yusuf) is None, "His draft has the total, which is still hidden."
 
-    asyncio.run(remove_partner(room.instructor, rows(room)["mia"], yusuf.person.number))
+    asyncio.run(update_team(room.instructor, rows(room)["mia"], remove=[yusuf.person.number]))
     states(shell, "--release", "--published")
-    asyncio.run(confirm_partner(room.instructor, rows(room)["mia"], yusuf.person.number))
+    asyncio.run(update_team(room.instructor, rows(room)["mia"], add=[yusuf.person.number]))
     states(shell, "--release", "--published")
     assert seen_by(room, yusuf) == seen_by(room, mia)
     shell.run_without_writes(

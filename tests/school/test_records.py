@@ -381,6 +381,6 @@ def test_only_these_staff_records_may_be_replaced_without_a_notice() -> None:
     markers = {"ConflictClosed", "LoweredHand", "OfferClosed", "SubjectWithoutReports"}
     derived = {
         *("CopyLinks", "ExamKey", "ImportHistory", "IssuedGrade", "PrintRun", "QuizReview", "RestoredKeys"),
-        *("RevealedQuestions", "TransferMapping", "TransferOffer"),
+        *("RevealedQuestions", "TeamAnnotations", "TeamWork", "TransferMapping", "TransferOffer"),
     }
     assert unreported == merged | needs_quorum | markers | derived

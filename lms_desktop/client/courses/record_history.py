@@ -13,6 +13,7 @@ from lms_desktop.client.records import decrypt_records, delete_records, save_rec
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.plan import list_plan_entries
+from lms_desktop.school.grading.team_work import TeamAnnotations, TeamWork
 from lms_desktop.school.paper.placements import PageEdit, PileEdit
 from lms_desktop.school.paper.scans import StoredScan
 from lms_desktop.school.paper.scripts import Script
@@ -45,7 +46,7 @@ from lms_desktop.wire import MAX_ARRAY_ITEMS
 
 C = TypeVar("C", bound=RecordContent)
 
-_UNLISTED = (ReportCard, IssuedGrade, LoweredHand, RestoredKeys)
+_UNLISTED = (ReportCard, IssuedGrade, LoweredHand, RestoredKeys, TeamAnnotations, TeamWork)
 """Cards are reinstated instead. Apps write the others again whenever they are needed."""
 
 

@@ -29,6 +29,7 @@ from lms_desktop.client.grading.grade_revisions import GradeConflict, decrypt_gr
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
 from lms_desktop.client.grading.points import check_points
 from lms_desktop.client.grading.rubric_scores import rescore_grade
+from lms_desktop.client.grading.team_sharing import share_team_work
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.keys.encryption import GRADE, FeedbackFiles, GradeContent, Recipient, encrypt_item
 from lms_desktop.client.session import CommandRef, Session, WriteResult
@@ -274,10 +275,10 @@ def confirmed_partners(rows: Iterable[GradingRow]) -> dict[int, int]:
     return {pair.partner: pair.submitter for row in rows for pair in row.partners if pair.is_confirmed}
 
 
-async def copy_grades_to_partners(session: Session, assignment: int, submitters: Mapping[int, int]) -> bool:
-    """Save each submitter's committed grade as their partners' draft. Return whether any draft changed.
+async def copy_grades_to_partners(session: Session, assignment: int, submitters: Mapping[int, int]) -> None:
+    """Save each submitter's committed grade as their partners' draft.
 
-    Returned files are not copied, because they may contain the work. Students whom the user does not teach
+    Returned files are not copied, because a grade outlives the team. Students whom the user does not teach
     are skipped, and so are partners who have left. Every release preview repeats this, which completes the
     copies that could not be made at once, for example offline.
 
@@ -285,38 +286,35 @@ async def copy_grades_to_partners(session: Session, assignment: int, submitters:
         submitters: The ID of each partner's submitter. See `confirmed_partners`.
     """
     if not submitters or not (await session.status()).quorum:
-        return False
+        return
     students = {*submitters, *submitters.values()}
     loaded = await load_grading_list(session, assignment=assignment, students=students, former=students)
     rows = {row.student: row for row in loaded.rows}
-    has_changed = False
     for partner, submitter in submitters.items():
         if partner in rows and submitter in rows:
             # An edit of the assignment can make a grade invalid. The partner then stays ungraded.
             with suppress(InvalidInputError):
-                has_changed |= await _copy_grade(session, rows[submitter], rows[partner])
-    return has_changed
+                await _copy_grade(session, rows[submitter], rows[partner])
 
 
-async def _copy_grade(session: Session, source: GradingRow, partner: GradingRow) -> bool:
+async def _copy_grade(session: Session, source: GradingRow, partner: GradingRow) -> None:
     if source.saved_grade is None or source.decryption_error:
-        return False
+        return
     choice = source.saved_choice
     if not (source.find_version(partner.shared_submission) and source.find_version(choice.submission)):
-        return False  # The pair no longer share the work, or the grade was not given for it.
+        return  # The pair no longer share the work, or the grade was not given for it.
     if partner.exempt or partner.is_inactive or not partner.accepts_copied_grade:
-        return False
+        return
     content = replace(source.saved_grade, returned=None)
     if content == partner.saved_grade and choice == partner.saved_choice:
-        return False
+        return
     async with session.feature_state(GradeLocks)[partner.assignment, partner.student]:
         if await find_grade_to_replace(session, partner.assignment, partner) != partner.grade:
-            return False
+            return
         copied = replace(
             partner.with_choice(choice), saved_grade=content, saved_choice=choice, has_copied_grade=True
         )
         await send_draft(session, copied, content, partner.grade, None, automatic=True)
-    return True
 
 
 def _needs_script_check(row: GradingRow, content: GradeContent) -> bool:
@@ -364,14 +362,16 @@ async def save_rescored_drafts(
 ) -> GradingList:
     """Save as drafts the grades that changed through a rubric edit or by merging two graders' scores.
 
-    Partners' copies of grades are brought up to date too.
+    Partners' copies of grades and annotations are brought up to date too.
 
     Returns the updated grading list. Nothing is saved without a quorum. It is safe to interrupt and to
     repeat, because `load_grading_list` computes the new scores each time, whether or not they have been
     saved.
     """
     grading_list = await load_grading_list(session, assignment=assignment, former=former)
-    if await copy_grades_to_partners(session, assignment, confirmed_partners(grading_list.rows)):
+    if submitters := confirmed_partners(grading_list.rows):
+        await copy_grades_to_partners(session, assignment, submitters)
+        await share_team_work(session, assignment)
         grading_list = await load_grading_list(
             session, assignment=assignment, previous=grading_list, former=former
         )

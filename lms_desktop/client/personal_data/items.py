@@ -45,6 +45,7 @@ from lms_desktop.school.gradebook.grade_transfers import (
 from lms_desktop.school.gradebook.gradebook import FinalOverride, ManualColumn, ManualGrade
 from lms_desktop.school.grading.annotations import AnnotationBatch, merge_batches
 from lms_desktop.school.grading.regrade_requests import RegradeReply, RegradeRequest
+from lms_desktop.school.grading.team_work import TeamAnnotations, TeamWork
 from lms_desktop.school.paper.decisions import ScriptDecision
 from lms_desktop.school.paper.scans import LostPage
 from lms_desktop.school.paper.scripts import Script
@@ -151,7 +152,7 @@ async def _annotations(
     export: StudentCourseExport, item: PersonalItem[AnnotationBatch], entry: ArchiveEntry
 ) -> None:
     assignment = item.row.assignment
-    batches = export.current(AnnotationBatch, assignment)
+    batches = export.current(type(item.content), assignment)
     current = merge_batches({batch.row.slot or 0: batch.content for batch in batches})
     pages = export.script_pages(assignment)
     for annotation in item.content.annotations:
@@ -288,6 +289,7 @@ ITEM_EXPORTERS: Final = {
         ItemExporter(QuizReview, export_review, has_history=False),
         ItemExporter(Script, _script, has_history=False),
         ItemExporter(AnnotationBatch, _annotations, has_history=False),
+        ItemExporter(TeamAnnotations, _annotations, has_history=False),
         ItemExporter(LostPage, _lost_page),
         ItemExporter(RegradeRequest, _regrade_request),
         ItemExporter(RegradeReply, _text),
@@ -313,6 +315,7 @@ SKIPPED_ITEMS: Final = {
     TransferMapping.TYPE: "It has only IDs. The offer and the resulting grades are exported.",
     OfferClosed.TYPE: "It has only IDs.",
     LoweredHand.TYPE: "It has only an ID.",
+    TeamWork.TYPE: "It is the key to a classmate's work, which is exported with their data.",
     RestoredKeys.TYPE: "Keys never leave the app.",
 }
 """Why the other types that are filed under a student have no exporter."""

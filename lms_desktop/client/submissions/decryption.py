@@ -54,15 +54,22 @@ async def read_file_list(
     """Return the files of a submission, which need not be in the ledger. Raises as `load_file_list`."""
     if details.file_list is None:
         return details.files
-    blob = StoredFiles(session.link, version.manifest, key, ())
-    size = details.file_list.size
-    raw = b"".join([chunk async for chunk in blob.read_range(version.size - size, size)])
+    files = await read_stored_file_list(session, version.manifest, key, version.size, details.file_list.size)
+    if file_commitment(details.nonce, files) != version.file_commitment:
+        raise hash_mismatch_error()
+    return files
+
+
+async def read_stored_file_list(
+    session: Session, manifest: bytes, key: FileKey, blob_size: int, list_size: int
+) -> SubmissionFiles:
+    """Return the file list in the last `list_size` bytes of a blob. Raises as `load_file_list`."""
+    blob = StoredFiles(session.link, manifest, key, ())
+    raw = b"".join([chunk async for chunk in blob.read_range(blob_size - list_size, list_size)])
     try:
         files: SubmissionFiles = decode(SubmissionFiles, raw, limit=MAX_FILE_LIST_BYTES)
     except WireError as error:
         raise hash_mismatch_error() from error
-    if file_commitment(details.nonce, files) != version.file_commitment:
-        raise hash_mismatch_error()
     return files
 
 

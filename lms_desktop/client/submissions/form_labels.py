@@ -13,6 +13,7 @@ HISTORY_HEADING: Final = N_("Submission history")
 UNSUBMIT_PROMPT: Final = N_("Unsubmit your work?")
 UNSUBMIT_PENDING: Final = N_("Your request to unsubmit is saved and will sync automatically")
 CHOOSE_PARTNER: Final = N_("Choose a classmate")
+SUBMIT_OWN_WORK: Final = N_("Submit your own work")
 PARTNER_PENDING: Final = N_("Your change is saved and will sync automatically")
 
 

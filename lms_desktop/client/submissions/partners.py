@@ -1,10 +1,13 @@
 """A student's side of "Worked with", for the app and the web page. See `school.submissions.partners`."""
 
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
+from lms_desktop.client.submissions.team_work import TeamVersion, load_team_versions
 from lms_desktop.i18n import _
+from lms_desktop.school.grading.team_work import TeamWork
 from lms_desktop.school.submissions.partners import (
     MAX_PARTNERS,
     PartnerName,
@@ -22,10 +25,16 @@ class PartnerLine(NamedTuple):
 
 
 class OwnPartners(NamedTuple):
-    """What "Worked with" shows. `choices` has the (name, ID) of each classmate who can be added."""
+    """What "Worked with" shows.
+
+    Attributes:
+        choices: The (name, ID) of each classmate who can be added.
+        versions: For a partner, the versions of the team's work: the graded one, then the newest.
+    """
 
     lines: tuple[PartnerLine, ...] = ()
     choices: tuple[tuple[str, int], ...] = ()
+    versions: tuple[TeamVersion, ...] = ()
 
 
 async def load_own_partners(session: Session, details: AssignmentDetails) -> OwnPartners:
@@ -34,18 +43,48 @@ async def load_own_partners(session: Session, details: AssignmentDetails) -> Own
     if not (details.row.takes_partners or status.is_shared):
         return OwnPartners()
     pairs = await session.query(list_partners, status.assignment, session.person.number)
-    lines = tuple(_describe(pair, details) for pair in pairs)
+    own_pairs = [pair for pair in pairs if status.student in (pair.submitter, pair.partner)]
+    lines = [_describe(pair, details) for pair in own_pairs]
+    if others := [pair.partner_name for pair in pairs if pair not in own_pairs]:
+        lines.append(PartnerLine(_("Also in the team: {names}").format(names=", ".join(others))))
+    joined = next((pair for pair in own_pairs if pair.is_confirmed and pair.partner == status.student), None)
+    versions = await _load_versions(session, details) if joined else ()
+    if joined and status.is_shared and session.supports(TeamWork):
+        if joined.is_work_erased:
+            lines.append(PartnerLine(_("The work was erased by an administrator.")))
+        elif all(version.submission != status.submission for version in versions):
+            lines.append(PartnerLine(_("You can open the latest version once an instructor has signed in.")))
+    choices = await _load_choices(session, details, own_pairs)
+    if session.supports(TeamWork) and (choices or any(pair.submitter == status.student for pair in pairs)):
+        lines.append(PartnerLine(_("Confirmed members can open your work, but not your private comment.")))
+    return OwnPartners(tuple(lines), choices, versions)
+
+
+async def _load_versions(session: Session, details: AssignmentDetails) -> tuple[TeamVersion, ...]:
+    """Return the versions that matter: the graded one, the current one and any with annotations."""
+    status = details.deadline.status
+    graded = details.grade.row.submission if details.grade else None
+    versions = await load_team_versions(session, course=status.course, assignment=status.assignment)
+    relevant = [
+        each for each in versions if each.annotations or each.submission in (graded, status.submission)
+    ]
+    return tuple(sorted(relevant, key=lambda version: version.submission != graded))
+
+
+async def _load_choices(
+    session: Session, details: AssignmentDetails, pairs: Sequence[PartnerRow]
+) -> tuple[tuple[str, int], ...]:
+    status = details.deadline.status
     named = {pair.partner for pair in pairs if pair.submitter == status.student}
     may_have_work = details.deadline.accepts_submissions or details.current_version is not None
     if status.is_shared or status.is_inactive or not may_have_work or len(named) >= MAX_PARTNERS:
-        return OwnPartners(lines)
+        return ()
     classmates = await session.query(list_possible_partners, status.assignment, session.person.number)
-    choices = tuple(
+    return tuple(
         (f"{row.name} ({row.username})" if row.username else row.name, row.person)
         for row in classmates
         if row.person not in named
     )
-    return OwnPartners(lines, choices)
 
 
 def _describe(pair: PartnerRow, details: AssignmentDetails) -> PartnerLine:
@@ -59,7 +98,7 @@ def _describe(pair: PartnerRow, details: AssignmentDetails) -> PartnerLine:
     elif not pair.is_confirmed:
         text = _("{name} named you. This counts only once staff confirm it.")
     elif status.is_shared:
-        text = _("{name} submitted for you. If you submit your own work, it counts instead.")
+        text = _("{name} submitted for you. If you submit your own work, you leave the team.")
     else:
         text = _("{name} unsubmitted the work, so nothing is submitted for you.")
     return PartnerLine(text.format(name=pair.submitter_name))

@@ -20,6 +20,7 @@ from lms_desktop.school.quizzes.quiz_records import QuizReview
 from lms_desktop.school.remote import MAX_LIST_ITEMS, Viewer
 from lms_desktop.school.report_cards.cards import ReportCard
 from lms_desktop.school.schema import Database, Hash, Number, length_range
+from lms_desktop.school.submissions.partners import TEAM_WORK
 from lms_desktop.trust.item_encryption import permit_commitment
 from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Record, decode, encode
 
@@ -116,9 +117,9 @@ class BlobUseRow(Row):
 def list_visible_blob_uses(db: Database, student: int, permits: Permits, manifest: bytes) -> list[BlobUseRow]:
     """Return the places in which a student may see a blob. No rows means that it is hidden from them.
 
-    The blob may be current course content, or the student's own work, feedback or report card. For a scanned
-    paper test and its results, only the newest released version counts, because an earlier version may have
-    included a classmate's page.
+    The blob may be current course content, their team's work, or their own work, feedback or report card. For
+    a scanned paper test and its results, only the newest released version counts, because an earlier version
+    may have included a classmate's page.
     """
     sql = f"""
         WITH own (course) AS (SELECT 0 UNION SELECT course FROM school_enrolments WHERE student = :student)
@@ -133,6 +134,10 @@ def list_visible_blob_uses(db: Database, student: int, permits: Permits, manifes
         UNION SELECT i.course, s.assignment FROM school_submissions s
         CROSS JOIN school_items i ON i.item = s.submission
         WHERE s.student = :student AND s.attempt IS NULL AND i.manifest = :manifest
+        UNION SELECT t.course, t.assignment FROM school_items t
+        CROSS JOIN school_records d ON d.item = t.item CROSS JOIN school_items i ON i.item = d.slot
+        WHERE t.student = :student AND t.type = '{TEAM_WORK}' AND {is_live_sql("t")}
+            AND i.manifest = :manifest
         UNION SELECT 0, assignment FROM school_grade_files f
         CROSS JOIN school_submission_status t USING (student, assignment)
         WHERE f.student = :student AND f.manifest = :manifest AND t.released NOT NULL

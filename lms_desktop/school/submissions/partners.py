@@ -2,7 +2,8 @@
 
 The student who submits, the *submitter*, names partners. That alone changes nothing. Once staff confirm a
 partner, the submitter's current submission is also the partner's in ``school_submission_status``, so every
-status, count and late deduction treats it like their own. The partner gets no key, and cannot open it.
+status, count and late deduction treats it like their own. The partner's access to it is in
+`school.grading.team_work`. A submitter and their confirmed partners are shown as a *team*.
 
 A student's own submission always wins: they cannot be confirmed while they have one, and making one ends
 their confirmation. A shared submission is therefore never shared onwards.
@@ -11,6 +12,7 @@ Nodes cannot read grades, so the grader's app copies the submitter's grade into 
 partner. Each grade thus belongs to one student, and releases, regrades and erasure need no special case.
 """
 
+from collections.abc import Sequence
 from enum import IntEnum
 from typing import Final
 
@@ -29,13 +31,17 @@ from lms_desktop.school.courses.courses import (
     require_staff_for_student,
     teaches_student_sql,
 )
+from lms_desktop.school.encrypted_items import is_live_sql
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.erasures import schedule_erasure
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.records import remove_version, with_removed_sql
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
+    execute_for_entries,
     register_tables,
     require,
     require_no_row,
@@ -48,6 +54,9 @@ from lms_desktop.school.submissions.submission_status import set_current_record
 
 MAX_PARTNERS: Final = 5
 """How many classmates one student can name in one assignment."""
+TEAM_WORK: Final = "team-work"
+TEAM_ANNOTATIONS: Final = "team-annotations"
+"""The types of the records that give a partner access. None exist before rules version 3."""
 
 
 class PartnerState(IntEnum):
@@ -96,6 +105,29 @@ CREATE TABLE IF NOT EXISTS school_partners (
 _IS_CONFIRMED: Final = f"state = {PartnerState.CONFIRMED:d}"
 _IS_LISTED: Final = f"state <> {PartnerState.REMOVED:d}"
 _CHANGES: Final = Changes.SUBMISSIONS | Changes.PROGRESS
+_TEAM_RECORDS: Final = f"""
+    FROM school_assignments a CROSS JOIN school_records d ON d.course = a.course
+        AND d.type IN ('{TEAM_WORK}', '{TEAM_ANNOTATIONS}') AND d.assignment = a.assignment
+    WHERE a.assignment = :assignment"""
+
+
+def _withdraw_access(db: Database, assignment: int, partner: int) -> None:
+    sql = f"SELECT d.item {_TEAM_RECORDS} AND d.student = :partner ORDER BY d.position"
+    for (item,) in db.execute(sql, {"assignment": assignment, "partner": partner}).fetchall():
+        remove_version(db, item)
+
+
+def erase_team_records(db: Database, positions: Sequence[int]) -> None:
+    """Schedule the erasure of partners' records of erased submissions. They name and quote the files."""
+    sql = with_removed_sql(f"""
+        SELECT d.position {_TEAM_RECORDS}
+        AND EXISTS (SELECT 1 FROM school_record_parts p WHERE p.item = d.item AND p.part = :submission)""")
+    erased = execute_for_entries(
+        db, "SELECT assignment, submission FROM school_submissions WHERE position", positions
+    )
+    for assignment, submission in erased:
+        for (position,) in db.execute(sql, {"assignment": assignment, "submission": submission}).fetchall():
+            schedule_erasure(db, position)
 
 
 def get_own_submission(db: Database, assignment: int, student: int) -> int | None:
@@ -113,7 +145,8 @@ def set_own_submission(db: Database, assignment: int, student: int, submission: 
     The student stops being anyone's confirmed partner. They stay named, so that staff can see why.
     """
     sql = f"UPDATE school_partners SET state = ? WHERE assignment = ? AND partner = ? AND {_IS_CONFIRMED}"
-    db.execute(sql, (PartnerState.NAMED, assignment, student))
+    if db.execute(sql, (PartnerState.NAMED, assignment, student)).rowcount:
+        _withdraw_access(db, assignment, student)
     set_current_record(db, assignment, student, "submission", submission)
     sql = f"SELECT partner FROM school_partners WHERE assignment = ? AND submitter = ? AND {_IS_CONFIRMED}"
     for (partner,) in db.execute(sql, (assignment, student)).fetchall():
@@ -220,13 +253,19 @@ def _apply_partner_decide(db: Database, command: PartnerDecide, ctx: CommandCont
     else:
         if _is_confirmed(db, key):
             set_current_record(db, assignment.number, partner, "submission", None)
+            _withdraw_access(db, assignment.number, partner)
         _remove(db, key)
     result = assignment.rule_result(key, _CHANGES, person=partner, count=int(command.is_confirmed))
     return replace(result, student=None)
 
 
 class PartnerRow(Row):
-    """A named or confirmed partner. ``accepted_at`` is when staff last confirmed them (Unix ms), if ever."""
+    """A named or confirmed partner.
+
+    Attributes:
+        accepted_at: When staff last confirmed them (Unix ms), if ever.
+        is_work_erased: The submitter's current submission has been erased.
+    """
 
     submitter: int
     submitter_name: str
@@ -234,19 +273,30 @@ class PartnerRow(Row):
     partner_name: str
     is_confirmed: bool
     accepted_at: int | None
+    is_work_erased: bool = False
 
 
 @query(remote=Remote("student", rows=Scope.NONE, arguments=Scope.ASSIGNMENT))
 def list_partners(db: Database, assignment: int, student: int) -> list[PartnerRow]:
-    """Return the pairs to which a student belongs in an assignment, or all pairs if `student` is 0."""
+    """Return the pairs to which a student belongs in an assignment, or all pairs if `student` is 0.
+
+    A confirmed partner also gets the other confirmed pairs of their team.
+    """
     sql = f"""
-        SELECT w.*, {_IS_CONFIRMED} AS is_confirmed, s.name AS submitter_name, p.name AS partner_name
+        SELECT w.*, w.{_IS_CONFIRMED} AS is_confirmed, s.name AS submitter_name, p.name AS partner_name,
+            EXISTS (
+                SELECT 1 FROM school_submission_status t CROSS JOIN school_items i ON i.item = t.submission
+                WHERE t.assignment = w.assignment AND t.student = w.submitter AND NOT {is_live_sql("i")}
+            ) AS is_work_erased
         FROM school_partners w
         JOIN school_people s ON s.person = w.submitter
         JOIN school_people p ON p.person = w.partner
-        WHERE w.assignment = ? AND ? IN (0, w.submitter, w.partner) AND {_IS_LISTED}
+        WHERE w.assignment = :assignment AND w.{_IS_LISTED} AND (
+            :student IN (0, w.submitter, w.partner) OR w.{_IS_CONFIRMED} AND w.submitter IN (
+                SELECT o.submitter FROM school_partners o
+                WHERE o.assignment = :assignment AND o.partner = :student AND o.{_IS_CONFIRMED}))
         ORDER BY w.submitter, w.partner"""
-    return fetch_rows(PartnerRow, db.execute(sql, (assignment, student)))
+    return fetch_rows(PartnerRow, db.execute(sql, {"assignment": assignment, "student": student}))
 
 
 class PartnerWithdrawalRow(Row):

@@ -15,18 +15,11 @@ from pathlib import PurePosixPath
 from msgspec.structs import replace
 from PySide6.QtWidgets import QAbstractScrollArea, QTabWidget, QWidget
 
-from lms_desktop.assessment.annotations import Annotation, AnnotationKind
 from lms_desktop.client.courses.groups import load_course_groups
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
-from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.grading.feedback.comment_bank import (
-    Comment,
-    apply_points_adjustment,
-    earlier_comments,
-)
 from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
-from lms_desktop.client.grading.grade_drafts import resolve_grade_conflict
+from lms_desktop.client.grading.grade_drafts import confirmed_partners, resolve_grade_conflict
 from lms_desktop.client.grading.grade_revisions import GradeConflict, find_grade_conflict
 from lms_desktop.client.grading.grading_list import (
     GradingList,
@@ -36,6 +29,7 @@ from lms_desktop.client.grading.grading_list import (
     reload_grading_rows,
 )
 from lms_desktop.client.grading.offline.bulk_download import student_folder_name
+from lms_desktop.client.grading.partners import awaits_copy
 from lms_desktop.client.grading.release.grade_release import preview_release
 from lms_desktop.client.grading.rubrics.rubrics import redact_file_name
 from lms_desktop.client.statuses import awaits_marks
@@ -52,20 +46,24 @@ from lms_desktop.views.annotations.editor import AnnotationEditor
 from lms_desktop.views.grade_changes.release_dialogs import GradeHistoryDialog, RegradeDialog, ReleaseDialog
 from lms_desktop.views.grading.autosave import GradeAutosaver, grade_content
 from lms_desktop.views.grading.code_actions import CodeActions
-from lms_desktop.views.grading.comment_bank import CommentBankDialog, EditCommentDialog
+from lms_desktop.views.grading.comment_actions import CommentActions
 from lms_desktop.views.grading.duplicate_files import DuplicateFilesBanner
 from lms_desktop.views.grading.file_returner import FileReturner
 from lms_desktop.views.grading.grading_form import GradingForm
 from lms_desktop.views.grading.grading_menu import GradingMenu
-from lms_desktop.views.grading.grading_status import grading_badge, needs_grading
+from lms_desktop.views.grading.grading_status import (
+    find_next_work,
+    grading_badge,
+    list_to_grade,
+    needs_grading,
+)
 from lms_desktop.views.grading.held_work import HeldWorkBanner
-from lms_desktop.views.grading.partner_notices import PartnerNotices
 from lms_desktop.views.grading.resubmission import toggle_resubmission
 from lms_desktop.views.grading.rubric_actions import RubricActions
 from lms_desktop.views.grading.student_list import create_student_list
 from lms_desktop.views.grading.student_posts import StudentPostsPane
 from lms_desktop.views.grading.student_script import ScriptNotices, ScriptOpener
-from lms_desktop.views.grading.suggestions import CommentSuggestions
+from lms_desktop.views.grading.team_banner import TeamBanner, offer_team_release
 from lms_desktop.views.grading.work_cache import MAX_PREFETCH_BYTES, PREFETCH_COUNT, SubmissionCache
 from lms_desktop.views.messages.new_message import NewMessageDialog
 from lms_desktop.views.quizzes.monitor.quiz_answers import QuizAnswersPane
@@ -156,7 +154,6 @@ class GradingPage(Page):
         self._row: GradingRow | None = None
         self._cache = SubmissionCache(context.session)
         self.autosaver = GradeAutosaver(context, self._assignment, self._save_form, self._on_saved)
-        self._earlier_annotations: tuple[Comment, ...] = ()
         self._undoing = False
         self._title = label("", "title", wrap=True)
         self._subtitle = label("", "muted", wrap=True)
@@ -169,7 +166,7 @@ class GradingPage(Page):
             accessible_name=_("Next ungraded"),
             on_click=self.next_ungraded,
         )
-        self.menu = GradingMenu(self, self._save_form, self.open_comment_bank, self._open_pile)
+        self.menu = GradingMenu(self, self._save_form, lambda: self._comments.open_bank(), self._open_pile)
         self.menu.release_action.triggered.connect(self._release_current)
         self.menu.message_action.triggered.connect(self._message_current)
         self.list = create_student_list(grading_badge, student_link(context, self._student_of))
@@ -184,6 +181,14 @@ class GradingPage(Page):
         viewer = self._build_viewer()
         self.list.row_activated.connect(lambda _row: self._focus_score())
         self._connect_form()
+        self._comments: CommentActions = CommentActions(
+            self,
+            self.form,
+            self.annotated,
+            self.annotator,
+            self.autosaver,
+            lambda: (self._grading_list, self._row),
+        )
         panes = (self.list, viewer, FillScrollArea(self.form))  # In a low window, only the form scrolls.
         for pane, min_width in zip(panes, (130, 400, 290), strict=True):
             pane.setMinimumWidth(min_width)
@@ -207,17 +212,15 @@ class GradingPage(Page):
             "R": self.release,
             "Ctrl+Return": self.save_and_next,
             "Alt+Return": self._open_student,
-            "/": self.open_comment_bank,
-            "Ctrl+/": self.open_comment_bank,
-            "Ctrl+Shift+K": self.add_selection_to_bank,
+            "/": self._comments.open_bank,
+            "Ctrl+/": self._comments.open_bank,
+            "Ctrl+Shift+K": self._comments.add_selection_to_bank,
             "Ctrl+Z": self._undo_in_focused_pane,
             "M": self.menu.button.showMenu,
         }.items():
             shortcut(self, key, action)
         shortcut(self.form.points, "PgDown", partial(self._scroll_work, 1), inside=True)
         shortcut(self.form.points, "PgUp", partial(self._scroll_work, -1), inside=True)
-        CommentSuggestions(self, self.form.feedback, self._earlier_feedback)
-        CommentSuggestions(self, self.annotated.card.text, lambda: self._earlier_annotations)
 
     def _build_viewer(self) -> QWidget:
         self._file_actions = files = FileActions(self, self.context, self.tasks, lambda: self.file.siblings())
@@ -235,7 +238,6 @@ class GradingPage(Page):
             self.file, self.tasks, lambda name: self._show_file(self.chooser.select(name)), editable=True
         )
         self.annotator = AnnotationEditor(self, self.annotated, self._assignment)
-        self.annotated.created.connect(self._on_annotation_created)
         self.file.add_tool(self.annotator)
         exports = self.annotated.export_entries(files)
         self.file.add_overflow_menu(
@@ -252,12 +254,12 @@ class GradingPage(Page):
             vbox(self.chooser, self.annotated, self.annotator.notice, gap=4, stretch=1)
         )
         self._held = HeldWorkBanner(self, self._show_version)
-        self._partners = PartnerNotices(self)
+        self._team = TeamBanner(self, self._reveal_student)
         self._duplicates_banner = DuplicateFilesBanner(self.context)
         for notice in (
             self._duplicates_banner,
             self._held,
-            self._partners,
+            self._team,
             self.annotator.strays,
             self._script_notices,
         ):
@@ -370,7 +372,7 @@ class GradingPage(Page):
     def _select_first(self, rows: Sequence[GradingRow], preferred: int | None = None) -> None:
         """Select the student with the `preferred` ID, or else the first to grade, or else the first."""
         candidates = [row for row in rows if row.student == preferred]
-        candidates += [*filter(needs_grading, rows), *rows]
+        candidates += [*list_to_grade(rows), *rows]
         if candidates:
             self.list.select(candidates[0].student)
 
@@ -380,8 +382,11 @@ class GradingPage(Page):
         self.menu.set_group(self._groups.group)
         self._code_actions.set_grading_list(dataclasses.replace(grading_list, rows=rows))
         submitted = sum(row.current_submission is not None or row.has_script for row in rows)
-        ungraded = sum(needs_grading(row, self.form.rubric.pinned_criterion) for row in rows)
-        drafts = [row for row in rows if row.has_unreleased_changes or row.has_autosave]
+        ungraded = len(list_to_grade(rows, self.form.rubric.pinned_criterion))
+        by_id = {row.student: row for row in grading_list.rows}
+        drafts = [
+            row for row in rows if row.has_unreleased_changes or row.has_autosave or awaits_copy(row, by_id)
+        ]
         self._subtitle.setText(
             _summary_template(grading_list).format(
                 course_title=grading_list.course.content.title,
@@ -479,7 +484,8 @@ class GradingPage(Page):
 
     def _show_notices(self, student: GradingRow) -> None:
         self._held.show_student(student)
-        self._partners.show_student(student, self._grading_list.rows if self._grading_list else ())
+        if self._grading_list is not None:
+            self._team.show_student(student, self._grading_list)
         hides_names = self._grading_list is not None and bool(self._grading_list.hidden_names)
         self._script_notices.show_student(student, hides_names=hides_names)
 
@@ -516,6 +522,10 @@ class GradingPage(Page):
         if student := self._student_of(self._row):
             open_student(self.context, *student)
 
+    def _reveal_student(self, student_id: int) -> None:
+        self._groups.reveal(student_id)
+        self.list.select(student_id)
+
     def move_selection(self, offset: int) -> None:
         """Select the student `offset` rows down the list, or up if it is negative."""
         rows = self.list.rows.rows
@@ -527,35 +537,19 @@ class GradingPage(Page):
     def save_and_next(self) -> None:
         """Save the draft and move to the next student's points field.
 
-        While any work remains to grade, students who submitted nothing are skipped.
+        While any work remains to grade, students who submitted nothing are skipped. Team members always are.
         """
         if not self.form.check_points():
             return
         before = self._row
-        if (student := self._find_next_work()) is not None:
+        rows = [self.autosaver.with_local_edits(row) for row in self.list.rows.rows]
+        current = before.student if before else None
+        if student := find_next_work(rows, current, self.form.rubric.pinned_criterion):
             self.list.select(student.student)
-        else:
-            self.move_selection(1)
         if self._row is before:
             self._save_form()
             self.messages.info(add_scope(_("You have reached the last student"), self._groups.group))
         self._focus_score()
-
-    def _find_next_work(self) -> GradingRow | None:
-        """Return the next student with work, or else the first to grade. None if nobody is left to grade."""
-        rows = [self.autosaver.with_local_edits(row) for row in self.list.rows.rows]
-        index = next((n for n, row in enumerate(rows) if self._row and row.student == self._row.student), -1)
-        criterion = self.form.rubric.pinned_criterion
-        ungraded = [row for n, row in enumerate(rows) if n != index and needs_grading(row, criterion)]
-        if not ungraded:
-            return None
-        now = now_ms()
-        with_work = (
-            row
-            for row in rows[index + 1 :]
-            if row.status_at(now).is_received or needs_grading(row, criterion)
-        )
-        return next(with_work, ungraded[0])
 
     def next_ungraded(self) -> None:
         """Select the next student who needs grading, wrapping around at the end."""
@@ -565,10 +559,9 @@ class GradingPage(Page):
         index = next(
             (n for n, item in enumerate(rows) if self._row and item.student == self._row.student), -1
         )
-        for item in (*rows[index + 1 :], *rows[: index + 1]):
-            if needs_grading(item, self.form.rubric.pinned_criterion) and (
-                self._row is None or item.student != self._row.student
-            ):
+        following = (*rows[index + 1 :], *rows[: index + 1])
+        for item in list_to_grade(following, self.form.rubric.pinned_criterion):
+            if self._row is None or item.student != self._row.student:
                 self.list.select(item.student)
                 self._focus_score()
                 return
@@ -727,8 +720,7 @@ class GradingPage(Page):
         if step is None:
             self.messages.info(_("Nothing to undo"))
             return
-        self._groups.reveal(step.student)
-        self.list.select(step.student)
+        self._reveal_student(step.student)
         if self._row is not None and self._row.student == step.student:
             self._undoing = True
             if self._row.choice_for(step.before) != step.choice:
@@ -766,48 +758,7 @@ class GradingPage(Page):
         self.form.is_dirty = False
         self.refresh()
 
-    # Comment bank and returned files
-
-    def _earlier_feedback(self) -> tuple[Comment, ...]:
-        rows = self._grading_list.rows if self._grading_list else ()
-        others = [row for row in rows if self._row and row.student != self._row.student]
-        return earlier_comments(
-            grade_content(self.autosaver.with_local_edits(row)).feedback for row in others
-        )
-
-    def _on_annotation_created(self, annotation: Annotation) -> None:
-        if annotation.kind is not AnnotationKind.INK:
-            self.tasks.start(self._load_earlier_annotations(), key="comments")
-
-    async def _load_earlier_annotations(self) -> None:
-        await self.annotator.store.load_comments()
-        self._earlier_annotations = earlier_comments(self.annotator.store.comments())
-
-    def open_comment_bank(self) -> None:
-        """Open the comment bank to insert a comment into the feedback."""
-        if self._grading_list is not None and self._row is not None:
-            selected = self.form.feedback.textCursor().selection().toPlainText()
-            dialog = CommentBankDialog(
-                self, self.context, self._grading_list.row.course, selected, self._earlier_feedback()
-            )
-            dialog.chosen.connect(self._insert)
-            dialog.open()
-
-    def add_selection_to_bank(self) -> None:
-        """Open a dialog that saves the selected feedback text in the comment bank."""
-        selected = self.form.feedback.textCursor().selection().toPlainText().strip()
-        if not selected:
-            self.messages.info(_("Select some feedback text first"))
-        elif self._grading_list is not None:
-            EditCommentDialog(self, self.context, self._grading_list.row.course, selected).open()
-
-    def _insert(self, comment: Comment) -> None:
-        if self._grading_list is not None:
-            points = apply_points_adjustment(
-                self.form.value().points, comment.points, self._grading_list.row.content.points
-            )
-            self.form.insert_comment(comment.text, points)
-            self.form.feedback.setFocus()
+    # Returned files
 
     def on_files_edited(self) -> None:
         """Offer to return the current file if the grader has edited it in another program."""
@@ -940,12 +891,14 @@ class GradingPage(Page):
             self.form.error_banner.set_message(_("Enter a grade first."), "danger")
             return
         dialog = RegradeDialog(self, self.context, self._assignment, student, content)
-        dialog.accepted.connect(self._on_regraded)
+        dialog.accepted.connect(partial(self._on_regraded, student))
         dialog.open()
 
-    def _on_regraded(self) -> None:
+    def _on_regraded(self, student: GradingRow) -> None:
         self.form.is_dirty = False
         self.refresh()
+        if members := confirmed_partners([student]).keys() - {student.student}:
+            self.tasks.start(offer_team_release(self, self._assignment, members))
 
     def _show_history(self) -> None:
         if self._row is not None:

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from lms_desktop.assessment.rubrics import Criterion
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.grading_list import GradingRow
+from lms_desktop.client.grading.partners import follows_submitter
 from lms_desktop.client.grading.points import format_grade
 from lms_desktop.client.submissions.status_labels import Badge, state_badge
 from lms_desktop.i18n import _
@@ -52,6 +55,8 @@ def _grade_badge(student: GradingRow, state: WorkState) -> Badge:
 
 def _submission_badge(student: GradingRow, state: WorkState) -> Badge:
     """Say what is special about a submission that awaits a grade."""
+    if student.is_shared and student.accepts_copied_grade:
+        return _("Team member"), ""
     if student.has_stale_zero:
         return _("Work arrived"), "warning"
     if student.is_outdated:
@@ -95,3 +100,27 @@ def needs_grading(student: GradingRow, criterion: Criterion | None = None) -> bo
     feedback_suffices = student.released is not None or not facts.takes_points
     is_unfinished = grade.is_blank if feedback_suffices else grade.points is None
     return status.is_to_grade or is_unfinished
+
+
+def list_to_grade(rows: Sequence[GradingRow], criterion: Criterion | None = None) -> list[GradingRow]:
+    """Return the students who need grading. A team is graded once, on the page of its submitter."""
+    by_id = {row.student: row for row in rows}
+    return [row for row in rows if needs_grading(row, criterion) and not follows_submitter(row, by_id)]
+
+
+def find_next_work(
+    rows: Sequence[GradingRow], current: int | None, criterion: Criterion | None
+) -> GradingRow | None:
+    """Return the next student with work after the one with the ID `current`, or else the first to grade.
+
+    If nobody else is left to grade, it is simply the next student, or None at the end. Either way, the
+    empty pages of a team's members are skipped.
+    """
+    ungraded = {row.student: row for row in list_to_grade(rows, criterion) if row.student != current}
+    index = next((number for number, row in enumerate(rows) if row.student == current), -1)
+    now = now_ms()
+    for row in rows[index + 1 :]:
+        is_worth_a_stop = not row.is_shared and (not ungraded or row.status_at(now).is_received)
+        if row.student in ungraded or is_worth_a_stop:
+            return row
+    return next(iter(ungraded.values()), None)

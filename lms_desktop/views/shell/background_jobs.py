@@ -8,6 +8,7 @@ from PySide6.QtCore import QObject, QTimer
 
 from lms_desktop.client.attendance import signed_in
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.grading import team_sharing
 from lms_desktop.client.home_access.devices import refresh_pins
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor
@@ -46,6 +47,14 @@ class BackgroundJobs(QObject):
             self._tasks.start(self._recover_lost_submissions())
         else:
             self._tasks.start(self._context.rewrapper.run())
+            self.share_team_work()
+
+    def share_team_work(self) -> None:
+        """Give the members of a staff member's teams any new version or released annotation.
+
+        Failures are not shown, because the next change or sign-in tries again.
+        """
+        self._tasks.start(team_sharing.share_team_work(self._session), on_error=_is_expected)
 
     def report_signed_in(self) -> None:
         """Report whether a student is signed in here, which teachers see when they take attendance.

@@ -1,10 +1,12 @@
-"""The card in which a student reads their submitted work, with any released annotations."""
+"""The card in which a student reads their own or their team's work, with any released annotations."""
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 
 from lms_desktop.assessment.annotations import Annotation
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.client.submissions.team_work import TeamVersion
 from lms_desktop.errors import UserFacingError
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _
@@ -20,6 +22,8 @@ from lms_desktop.views.widgets.common import Card, ElidedLabel, add_to_layout, b
 
 VIEWER_HEIGHT = 460  # pixels
 MAX_AUTOMATIC_BYTES = 15_000_000  # A whole class opens its grades at once, often over slow Wi-Fi.
+
+_OpenFiles = Callable[[], Awaitable[StoredFiles]]
 
 
 class MarkedWorkCard(Card):
@@ -69,21 +73,37 @@ class MarkedWorkCard(Card):
         """Show a submission with its own annotations from `released`. Files that are already shown stay."""
         title = _("Your work") if version.is_current else _("Your work, version {number}")
         self._title.setText(title.format(number=version.number))
-        self._route = Route("version", version.submission, version.title, version)
-        self._page.tasks.start(self._load(version, released), key="marked", on_error=self._show_error)
+        annotations = [annotation for annotation in released if annotation.submission == version.submission]
+        self._start(version, annotations, partial(open_own_submission, self._page.session, version=version))
 
-    async def _load(self, version: SubmissionRow, released: Sequence[Annotation]) -> None:
-        session = self._page.session
-        is_new = version.submission != self._shown_submission
+    def show_team_version(self, version: TeamVersion, *, is_current: bool) -> None:
+        """Like `show_version`, for the work that a classmate submitted for the student."""
+        self._title.setText(_("Your team's work") if is_current else version.title)
+        self._start(version, version.annotations, partial(version.open, self._page.session))
+
+    def clear(self) -> None:
+        """Drop the work, which the student may no longer be allowed to see."""
+        self._page.tasks.cancel_key("marked")
+        self._forget_version()
+        self.file.close_file()
+
+    def _start(
+        self, version: SubmissionRow | TeamVersion, annotations: Sequence[Annotation], open_files: _OpenFiles
+    ) -> None:
+        self._route = Route("version", version.submission, version.title, version)
+        loading = self._load(version.submission, annotations, open_files)
+        self._page.tasks.start(loading, key="marked", on_error=self._show_error)
+
+    async def _load(self, submission: int, annotations: Sequence[Annotation], open_files: _OpenFiles) -> None:
+        is_new = submission != self._shown_submission
         if is_new:
             self._forget_version()
             self.file.close_file(_("Loading ..."))
-        annotations = [annotation for annotation in released if annotation.submission == version.submission]
         self.annotated.set_annotations(annotations)
         self.annotated.list.setVisible(bool(annotations))
         if not is_new:
             return
-        self._stored = await open_own_submission(session, version=version)
+        self._stored = await open_files()
         self._chooser.show_files(self._stored.files)
         first = self._chooser.currentData()
         if len(self._stored.files) == 1 and first.name != ANSWER_FILE_NAME:  # The chooser names several.
@@ -100,7 +120,7 @@ class MarkedWorkCard(Card):
             self._note.show()
         else:
             await self._show(first)
-        self._shown_submission = version.submission
+        self._shown_submission = submission
 
     async def _show(self, file: FileEntry) -> None:
         self._note.hide()

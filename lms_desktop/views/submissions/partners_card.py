@@ -8,7 +8,7 @@ from PySide6.QtGui import QKeyEvent, QWheelEvent
 from lms_desktop.client.submissions.form_labels import CHOOSE_PARTNER, PARTNER_PENDING
 from lms_desktop.client.submissions.partners import OwnPartners, name_partner
 from lms_desktop.i18n import _
-from lms_desktop.views.screen.page import Page
+from lms_desktop.views.screen.page import Page, Route
 from lms_desktop.views.widgets.common import (
     Card,
     button,
@@ -65,6 +65,12 @@ class PartnersCard(Card):
                 remove = partial(self._start, line.removable, is_named=False)
                 row.addWidget(button(_("Remove"), "partners.remove", kind="link", on_click=remove))
             self._lines.addWidget(wrap_layout(row))
+        for version in partners.versions[1:]:  # The page shows the first.
+            route = Route("version", version.submission, version.title, version)
+            open_version = partial(self._page.context.navigate, route)
+            text = _("Open version {number}").format(number=version.content.number)
+            link = button(text, f"partners.version.{version.content.number}", on_click=open_version)
+            self._lines.addWidget(wrap_layout(hbox(link, None)))
         set_visible(self._classmate, bool(partners.choices))
         set_visible(self, bool(partners.lines or partners.choices))
 

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
-from lms_desktop.assessment.annotations import number_annotations
+from collections.abc import Sequence
+
+from lms_desktop.assessment.annotations import Annotation, number_annotations
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.programming.running import read_stored_program
 from lms_desktop.client.submissions.student_assignment import load_released_annotations
 from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.client.submissions.team_work import TeamVersion, load_team_version
 from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submissions import SubmissionRow
@@ -18,13 +22,13 @@ from lms_desktop.views.widgets.common import menu_button
 
 
 class SubmissionFilesPage(FilesPage):
-    """Shows the stored copy of a submission. `route.item` is the version."""
+    """Shows the stored copy of a submission. `route.item` is the student's own version or their team's."""
 
-    reload_on = Changes.GRADES
+    reload_on = Changes.GRADES | Changes.SUBMISSIONS
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context, route)
-        self._version: SubmissionRow = route.item
+        self._version: SubmissionRow | TeamVersion = route.item
         self.assignment_id = self._version.assignment
         self.body.removeWidget(self.file)
         self.annotated = AnnotatedView(
@@ -41,21 +45,46 @@ class SubmissionFilesPage(FilesPage):
         )
 
     async def open_files(self) -> StoredFiles:
-        """Decrypt the submission and show the student's note."""
-        work = await open_own_submission(self.session, version=self._version)
-        self.note.setText(_("Your note: {note}").format(note=work.note))
-        self.note.setVisible(bool(work.note))
+        """Decrypt the submission, and show the note on the student's own."""
+        work: StoredFiles
+        if isinstance(self._version, TeamVersion):
+            work = await (await self._reload_team_version()).open(self.session)
+        else:
+            work = own = await open_own_submission(self.session, version=self._version)
+            self.note.setText(_("Your note: {note}").format(note=own.note))
+            self.note.setVisible(bool(own.note))
         self._code.set_file_names([file.name for file in work.files])
         self._code.refresh(self._version.course)
         return work
 
-    async def load(self) -> None:
-        """Load the annotations and, the first time, open an annotated file."""
+    async def _reload_team_version(self) -> TeamVersion:
         version = self._version
+        try:
+            return await load_team_version(
+                self.session,
+                course=version.course,
+                assignment=version.assignment,
+                submission=version.submission,
+            )
+        except InvalidInputError as error:  # The student was taken out of the team while the page was open.
+            self._stored = None
+            self.chooser.show_files(())
+            self.annotated.set_annotations(())
+            self.file.close_file(error.message, error.hint)
+            raise
+
+    async def _load_annotations(self) -> Sequence[Annotation]:
+        version = self._version
+        if isinstance(version, TeamVersion):
+            return (await self._reload_team_version()).annotations
         released = await load_released_annotations(
             self.session, course=version.course, assignment=version.assignment
         )
-        annotations = [annotation for annotation in released if annotation.submission == version.submission]
+        return [annotation for annotation in released if annotation.submission == version.submission]
+
+    async def load(self) -> None:
+        """Load the annotations and, the first time, open an annotated file."""
+        annotations = await self._load_annotations()
         self.annotated.set_annotations(annotations)
         self.annotated.list.setVisible(bool(annotations))
         self._export.setVisible(bool(annotations))

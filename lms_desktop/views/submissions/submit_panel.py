@@ -11,6 +11,7 @@ from lms_desktop.client.submissions import submit as api
 from lms_desktop.client.submissions.answer_autosaves import DIVIDER, load_local_answers
 from lms_desktop.client.submissions.form_labels import (
     COMMENT_LABEL,
+    SUBMIT_OWN_WORK,
     UNSUBMIT_PENDING,
     UNSUBMIT_PROMPT,
     form_heading,
@@ -283,11 +284,13 @@ class SubmitPanel(Card):
         (self.body if in_workspace else self._header).addWidget(self._actions)
         self._title.setText(_idle_title(details))
         instead = _("Type an answer or upload files") if self._is_combined else _("Upload files instead")
-        relabel(self.resubmit_button, instead if in_workspace else _("&Resubmit"))
+        is_shared = deadline.status.is_shared
+        again = _(SUBMIT_OWN_WORK) if is_shared else _("&Resubmit")
+        relabel(self.resubmit_button, instead if in_workspace else again)
         restyle(self.resubmit_button, kind="link" if in_workspace else "")
         self.resubmit_button.setVisible(deadline.accepts_submissions)
         self.unsubmit_button.setVisible(current is not None and deadline.can_unsubmit)
-        if deadline.accepts_submissions and not (current or in_workspace):
+        if deadline.accepts_submissions and not (current or in_workspace or is_shared):
             self._show_input(details)
         elif deadline.accepts_submissions or (current and deadline.can_unsubmit):
             self._show_only(self._actions)
@@ -674,6 +677,8 @@ def _pending_status_text(progress: api.SubmissionProgress) -> str:
 
 def _idle_title(details: AssignmentDetails) -> str:
     deadline = details.deadline
+    if deadline.status.is_shared:
+        return _("Submitted by your team")
     if details.current_version or deadline.status.exempt or deadline.work.is_outstanding:
         return form_heading(is_resubmission=False)
     return work_badge(deadline.status, deadline.now)[0]

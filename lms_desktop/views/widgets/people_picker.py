@@ -230,7 +230,7 @@ def _change_token(choice: PersonChoice) -> str:
 
 
 def _make_item(choice: PersonChoice, checked: bool) -> QListWidgetItem:
-    text = f"{choice.name}  ({choice.username})"
+    text = f"{choice.name}  ({choice.username})" if choice.username else choice.name
     item = QListWidgetItem(f"{text}  ·  {choice.note}" if choice.note else text)
     item.setData(PERSON_ROLE, choice.person)
     flags = Qt.ItemFlag.ItemIsUserCheckable | Qt.ItemFlag.ItemIsSelectable

@@ -22,12 +22,14 @@ from lms_desktop.client.submissions.form_labels import (
     HISTORY_HEADING,
     PARTNER_PENDING,
     SEE_ATTACHMENTS,
+    SUBMIT_OWN_WORK,
     UNSUBMIT_PENDING,
     UNSUBMIT_PROMPT,
     form_heading,
 )
 from lms_desktop.client.submissions.receipts import describe_collection, load_arrival_receipt, load_receipt
 from lms_desktop.client.submissions.submit import list_rejected_submissions
+from lms_desktop.client.submissions.team_work import TeamVersion
 from lms_desktop.client.submissions.unread_assignments import mark_assignment_seen
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
@@ -265,8 +267,12 @@ async def _work(app: App, details: api.AssignmentDetails, known_arrival: int) ->
         heading = _done_heading(_("Collected") if current.is_collected else _("Submitted"))
         content.append(card("", heading, _current_version(details, current), id="submitted"))
     sent = part("assignment.sent_since", "uploads", assignment=details.row.assignment, time=known_arrival)
-    content.append(storable_with_dates(lambda: _form(details), lambda: _form(details, sent)))
-    content.append(await _partners_card(session, details))
+    form = storable_with_dates(lambda: _form(details), lambda: _form(details, sent))
+    team = await _partners_card(session, details)
+    if details.deadline.status.is_shared and details.deadline.accepts_submissions and not details.pending:
+        content += [team, disclosure(_(SUBMIT_OWN_WORK), form)]
+    else:
+        content += [form, team]
     if not details.pending:
         content.append(banner(*labels.late_policy_notice(details)))
     return content
@@ -274,7 +280,7 @@ async def _work(app: App, details: api.AssignmentDetails, known_arrival: int) ->
 
 async def _partners_card(session: Session, details: api.AssignmentDetails) -> Element | None:
     """Build "Worked with". It has classmates' names, so it is never stored on the device."""
-    lines, choices = await partners.load_own_partners(session, details)
+    lines, choices, versions = await partners.load_own_partners(session, details)
 
     def action(text: str, student: int, *, is_named: bool) -> Element:
         arguments = {"assignment": details.row.assignment, "student": student, "is_named": is_named}
@@ -284,10 +290,27 @@ async def _partners_card(session: Session, details: api.AssignmentDetails) -> El
         h("div.actions", h("p", text), action(_("Remove"), removable, is_named=False) if removable else None)
         for text, removable in lines
     ]
+    if versions:
+        content.append(h("div.actions", map(_team_version_link, versions)))
     if choices:
         buttons = (action(name, student, is_named=True) for name, student in choices)
         content.append(disclosure(_(CHOOSE_PARTNER), h("div.actions", buttons)))
     return card(_("Worked with"), content, id="partners") if content else None
+
+
+def _team_version_link(version: TeamVersion) -> Element:
+    href = link("team-version", version.assignment, version.submission)
+    if version.annotations:
+        text = _("View annotations on version {number}").format(number=version.content.number)
+        return link_button(text, href, "highlighter", "primary")
+    return link_button(_("Open version {number}").format(number=version.content.number), href, "file")
+
+
+async def show_team_version(app: App, assignment: int, submission: int) -> Element:
+    files = FilesAddress(Origin.TEAM, assignment, submission)
+    stored, marks = await files.open(await app.session())
+    content = list_or_preview(files, stored.files, marks)
+    return screen(_("Your team's work"), content, back=link("assignment", assignment))
 
 
 async def name_partner(app: App, *, assignment: str, student: str, is_named: bool) -> Effect:

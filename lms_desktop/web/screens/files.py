@@ -15,7 +15,7 @@ from urllib.parse import unquote
 
 from lms_desktop.assessment.annotations import Annotation, AnnotationKind, number_annotations, split_into_runs
 from lms_desktop.client.connection.transfers import TransferMeter
-from lms_desktop.client.courses.course import get_material, open_assignment
+from lms_desktop.client.courses.course import get_assignment, get_material, open_assignment
 from lms_desktop.client.courses.images import read_image
 from lms_desktop.client.courses.versions import MarkdownPageFiles, get_stored_files
 from lms_desktop.client.errors import ClientError, InvalidFileError, NodeUnreachableError
@@ -31,6 +31,7 @@ from lms_desktop.client.submissions.student_assignment import (
     load_released_annotations,
 )
 from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.client.submissions.team_work import load_team_version
 from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.i18n import _
 from lms_desktop.text.encoding import decode_file
@@ -82,6 +83,7 @@ class Origin(IntEnum):
     ATTACHMENTS = 2
     SUBMISSION = 3
     RETURNED = 4
+    TEAM = 5
 
 
 class FilesAddress(NamedTuple):
@@ -112,6 +114,12 @@ class FilesAddress(NamedTuple):
             return get_stored_files(session, (await get_material(session, self.record)).content), ()
         if self.origin == Origin.ATTACHMENTS:
             return await open_assignment(session, assignment=self.record), ()
+        if self.origin == Origin.TEAM:
+            course = (await get_assignment(session, self.record)).course
+            shared = await load_team_version(
+                session, course=course, assignment=self.record, submission=self.version
+            )
+            return await shared.open(session), number_annotations(shared.annotations)
         details = await load_assignment_details(session, assignment=self.record)
         if self.origin == Origin.RETURNED and details.grade and details.grade.content.returned:
             return await open_returned_files(session, details.grade.content.returned), ()

@@ -49,13 +49,14 @@ TO_DO_MAX_AGE_S: Final = 60
 ASSIGNMENT_MAX_AGE_S: Final = 3_600
 
 _TOPIC_ROUTES: Final = ("posts", "own-posts", "post")
+_WORK_ROUTES: Final = ("version", "team-version", "file")
 _RETURNED_ROUTES: Final = ("script", "answers", "answer", "regrade")
 _TABS: Final = (
     (N_("To do"), "today", ("", "announcements", "announcement")),
     (
         N_("Courses"),
         "book",
-        ("courses", "course", "item", "material", "assignment", "version", "file", *_TOPIC_ROUTES),
+        ("courses", "course", "item", "material", "assignment", *_WORK_ROUTES, *_TOPIC_ROUTES),
     ),
     (N_("Grades"), "grades", ("grades", "grade", "course-grades", "report-card", *_RETURNED_ROUTES)),
     (N_("Messages"), "inbox", ("messages", "thread", "class-answer", "new-message", "message", "tell")),
@@ -213,6 +214,7 @@ ROUTES: Final[dict[str, Callable[..., Awaitable[Element]]]] = {
     "assignment": assignment.show,
     "grade": assignment.show_grade,
     "version": assignment.show_version,
+    "team-version": assignment.show_team_version,
     "script": scripts.show,
     "answers": scripts.show_answers,
     "answer": scripts.show_answer,

@@ -12,16 +12,18 @@ from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.courses.course import edit_assignment, get_assignment
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.grading.feedback.annotation_store import AnnotationEdit, AnnotationStore
-from lms_desktop.client.grading.partners import remove_partner
+from lms_desktop.client.grading.partners import update_team
 from lms_desktop.client.grading.release.grade_release import ReleasePreview, preview_release, release_grades
 from lms_desktop.client.grading.rubrics.rubrics import save_rubric
+from lms_desktop.client.grading.team_sharing import share_team_work
 from lms_desktop.client.overview.inbox import load_inbox, reload_submission_items
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.submissions.partners import name_partner
 from lms_desktop.client.submissions.student_assignment import load_released_annotations
 from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.client.submissions.team_work import load_team_versions
 from lms_desktop.school.courses.assignments import GradingType
-from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, temporary_classroom
+from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, read_single_file, temporary_classroom
 from tests.support.async_tests import async_test
 from tests.support.grades.partners import PairWork, submit_pair_work
 from tests.support.grades.rubrics import LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, WEAK, apply_items
@@ -50,7 +52,7 @@ async def test_a_copy_follows_the_grade_until_staff_edit_it(room: Classroom) -> 
     assert await work.partner_points() is None
     await work.confirm()
     assert await work.partner_points() == 800
-    await remove_partner(work.staff, await work.row(work.submitter), work.partner)
+    await update_team(work.staff, await work.row(work.submitter), remove=[work.partner])
     assert await work.partner_points() is None
     await work.confirm()
     await work.grade(work.submitter, 900)
@@ -83,7 +85,9 @@ async def test_a_grade_that_is_no_longer_valid_is_not_copied(room: Classroom) ->
 
 
 @async_test
-async def test_a_partner_cannot_open_the_work_and_each_erasure_is_separate(room: Classroom) -> None:
+async def test_a_partner_cannot_open_the_submission_itself_and_each_erasure_is_separate(
+    room: Classroom,
+) -> None:
     work = await name_and_grade(room)
     await work.confirm()
     (version,) = (await work.row(work.submitter)).versions
@@ -103,13 +107,17 @@ async def test_a_confirmation_and_its_copy_are_restored_after_a_recovery(tmp_pat
             work = await name_and_grade(room)
             await work.confirm()
         work.staff = await session_at(room.school, room.school.nodes[0])
-        lost = await wait_for_lost_changes(work.staff, 4)
+        lost = await wait_for_lost_changes(work.staff, 5)
         assert await restore_changes(work.staff, lost, resubmission_s=WAIT_S) == {}
         assert await work.partner_points() == 800
         mia = room.students[0]
         assert await restore_changes(mia, await wait_for_lost_changes(mia, 1)) == {}
         await work.grade(work.submitter, 900)
         assert await work.partner_points() == 900
+        await share_team_work(work.staff)
+        yusuf = room.students[1]
+        (version,) = await load_team_versions(yusuf, course=room.course, assignment=work.assignment)
+        assert await read_single_file(await version.open(yusuf)) == b"Light bends."
 
 
 @async_test

@@ -3,14 +3,24 @@
 from dataclasses import dataclass
 from pathlib import Path
 
+from lms_desktop.assessment.annotations import Annotation, AnnotationKind
 from lms_desktop.client.courses.course import add_assignment
+from lms_desktop.client.grading.feedback.annotation_store import (
+    AnnotationEdit,
+    AnnotationStore,
+    new_annotation_id,
+)
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
-from lms_desktop.client.grading.partners import confirm_partner
+from lms_desktop.client.grading.partners import update_team
 from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.session import Session
+from lms_desktop.client.submissions import submit
+from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.courses.assignments import Assignment
-from tests.e2e.lab import DAY_MS, submit_file
+from tests.e2e.lab import DAY_MS
+
+PRIVATE_NOTE = "I did most of it."
 
 
 @dataclass
@@ -29,7 +39,20 @@ class PairWork:
         return loaded.rows[0]
 
     async def confirm(self) -> None:
-        await confirm_partner(self.staff, await self.row(self.submitter), self.partner)
+        await update_team(self.staff, await self.row(self.submitter), add=[self.partner])
+
+    async def remove(self) -> None:
+        await update_team(self.staff, await self.row(self.submitter), remove=[self.partner])
+
+    async def annotate(self, text: str) -> None:
+        """Comment on the first line of the submitter's newest version."""
+        submission = (await self.row(self.submitter)).versions[0].submission
+        store = AnnotationStore(self.staff, self.assignment)
+        await store.load(self.submitter)
+        kind = AnnotationKind.LINES
+        comment = Annotation(new_annotation_id(), submission, ("poster.txt",), "Omar", kind, text=text)
+        store.edit(AnnotationEdit(self.submitter, comment))
+        await store.send()
 
     async def grade(self, student: int, points: int) -> None:
         row = await self.row(student)
@@ -54,5 +77,7 @@ async def submit_pair_work(
     assignment = (await add_assignment(staff, course=course, content=content)).record_id
     path = folder / "poster.txt"
     path.write_text("Light bends.")
-    await submit_file(submitter, assignment, path)
+    prepared = await submit.prepare_submission(submitter, assignment=assignment, paths=[path])
+    item = await submit.submit_files(submitter, assignment=assignment, prepared=prepared, note=PRIVATE_NOTE)
+    await submit.wait_for_submission(submitter, item=item, until=ItemState.ACCEPTED)
     return PairWork(staff, assignment, submitter.person.number, partner)

@@ -411,6 +411,7 @@ class Story:
         work = await submit_pair_work(self.staff, self.course, self.mia, self.yusuf.person.number, folder)
         await name_partner(self.mia, assignment=work.assignment, student=work.partner)
         await work.confirm()
+        await work.annotate("Which way?")
         await work.grade(work.submitter, 800)
         await work.release()
 

@@ -8,9 +8,17 @@ from PySide6.QtTest import QTest
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.grading.rubrics.rubrics import hide_names
 from lms_desktop.views.coursework.tabs import Tab
+from lms_desktop.views.grading.grading_status import find_next_work
 from lms_desktop.views.screen.page import Route
-from tests.support.grades.partners import submit_pair_work
+from tests.e2e.lab import submit_file
+from tests.support.grades.partners import PRIVATE_NOTE, submit_pair_work
 from tests.views.coursework.pages import switch_to
+from tests.views.navigation import go
+from tests.views.school import open_session
+
+
+def shown(viewer) -> bytes | None:
+    return viewer._open_files[-1].data if viewer._open_files else None
 
 
 def test_a_named_partner_is_confirmed_and_gets_the_draft(open_app, tmp_path: Path) -> None:
@@ -33,7 +41,7 @@ def test_a_named_partner_is_confirmed_and_gets_the_draft(open_app, tmp_path: Pat
     QTest.keyClick(classmates.view(), Qt.Key.Key_Return)
     mia.wait_for_text("not confirmed by staff")
     yusuf.wait_for_text("only once staff confirm")
-    omar.press("grading.confirm_partner")
+    omar.press("grading.confirm_team")
     yusuf.wait_for_text("submitted for you")
     omar.wait_for_text("2 to release")
     omar.page.list.select(partner.number)
@@ -42,8 +50,65 @@ def test_a_named_partner_is_confirmed_and_gets_the_draft(open_app, tmp_path: Pat
 
     page = omar.freeze_page()
     page.show_grading_list(hide_names(page.menu.grading_list))
-    omar.wait_for_text("worked with Student")
+    omar.wait_for_text("In the team of Student")
     assert mia.window.session.person.name not in omar.visible_text()
+
+
+def test_a_team_is_set_graded_once_and_read_by_its_member(open_app, tmp_path: Path) -> None:
+    omar = open_app("A").sign_in("omar")
+    yusuf = open_app("B").sign_in("yusuf")
+    staff = omar.window.session
+    mia = omar.run(open_session(omar.school, "mia"))
+    course = omar.run(list_courses(staff))[0].course
+    work = omar.run(submit_pair_work(staff, course, mia, yusuf.window.session.person.number, tmp_path))
+    omar.run(work.annotate("Which way?"))
+    go(yusuf, Route("assignment", work.assignment))
+    go(omar, Route("grading", work.assignment, item=work.submitter))
+    omar.press("grading.edit_team")
+    omar.find("team.members.choices").select_people([work.partner])
+    omar.press("team.ok")
+    omar.wait_for_text("Team: Mia Larsen, Yusuf Demir.")
+    omar.wait_for_text("1 to grade")
+    rows = omar.page.list.rows.rows
+    stops = [find_next_work(rows, row.student, None) for row in rows]
+    assert work.partner not in [row.student for row in stops if row]
+
+    omar.run(work.grade(work.submitter, 800))
+    omar.run(work.release())
+    yusuf.wait_until(lambda: yusuf.page.marked_work and shown(yusuf.page.marked_work.file))
+    yusuf.wait_for_text("8 of 10")
+    yusuf.wait_until(lambda: yusuf.page.marked_work.annotated.list.isVisible())
+    assert shown(yusuf.page.marked_work.file) == b"Light bends."
+    assert "Drop files here" not in yusuf.visible_text()
+
+    (tmp_path / "poster.txt").write_text("Light bends in water.")
+    omar.run(submit_file(mia, work.assignment, tmp_path / "poster.txt"))
+    yusuf.press("partners.version.2")  # The instructor's window has shared it unasked.
+    yusuf.wait_until(lambda: shown(yusuf.page.file) == b"Light bends in water.")
+    assert PRIVATE_NOTE not in yusuf.visible_text()
+    omar.run(work.remove())
+    yusuf.wait_for_text("no longer shared with you")
+    assert not shown(yusuf.page.file)
+
+
+def test_a_changed_grade_is_offered_for_the_other_members(open_app, tmp_path: Path) -> None:
+    omar = open_app("A").sign_in("omar")
+    staff = omar.window.session
+    mia, yusuf = (omar.run(open_session(omar.school, name)) for name in ("mia", "yusuf"))
+    course = omar.run(list_courses(staff))[0].course
+    work = omar.run(submit_pair_work(staff, course, mia, yusuf.person.number, tmp_path))
+    omar.run(work.confirm())
+    omar.run(work.grade(work.submitter, 800))
+    omar.run(work.release())
+    go(omar, Route("grading", work.assignment, item=work.submitter))
+    omar.type(omar.page.form.points.objectName(), "9")
+    omar.page.form.regrade_requested.emit()
+    omar.wait_until(omar.dialog("correction").submit_button.isEnabled)
+    omar.press("correction.ok")
+    omar.wait_until(omar.dialog("release").submit_button.isEnabled)
+    omar.press("release.ok")
+    omar.wait_until_closed("release")
+    assert omar.run(work.row(work.partner)).released_grade.points == 900
 
 
 def test_the_editor_allows_partners(open_app) -> None:

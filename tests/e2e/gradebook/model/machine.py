@@ -67,7 +67,7 @@ from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
 from lms_desktop.client.grading.grade_drafts import save_grade_content, save_grade_draft, save_rescored_drafts
 from lms_desktop.client.grading.grading_list import GradingRow, choose_version, load_grading_list
 from lms_desktop.client.grading.offline.grader_import import ScoreOptions, import_scores, plan_scores
-from lms_desktop.client.grading.partners import confirm_partner, remove_partner
+from lms_desktop.client.grading.partners import update_team
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.quizzes.response_sources import AttemptSource
@@ -554,7 +554,7 @@ class SchoolYear(RuleBasedStateMachine):
         self.run(naming)
         if confirm:
             row = self.run(self._row(course, "essay", student))
-            self.run(confirm_partner(self.staff, row, self.ids[partner]))
+            self.run(update_team(self.staff, row, add=[self.ids[partner]]))
             item.confirm_partner(student, partner)
             item.copy_grades(course.model.students)
 
@@ -565,7 +565,9 @@ class SchoolYear(RuleBasedStateMachine):
         partner = PARTNERS[student]
         work = item.work[partner]
         if work.submitter and all(score.points <= item.points for score in work.released):
-            await remove_partner(self.staff, await self._row(course, "essay", student), self.ids[partner])
+            await update_team(
+                self.staff, await self._row(course, "essay", student), remove=[self.ids[partner]]
+            )
             item.remove_partner(partner)
 
     # Grading
