@@ -82,7 +82,7 @@ def _describe_team(student: GradingRow, rows: Rows) -> _TeamState:
     groups = (
         (_("Team: {names}."), [student, *members] if members else []),
         (_("Separate grade: {names}."), separate),
-        (_("Says that they worked with {names}."), ready),
+        (_("Named as partners, not confirmed: {names}."), ready),
         (_("Named as a partner by {names}."), named_by),
     )
     lines = [text.format(names=_join_names(group)) for text, group in groups if group]

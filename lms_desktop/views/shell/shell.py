@@ -487,13 +487,15 @@ class Shell(QWidget):
         else:
             self.inbox = await inbox_api.reload_submission_items(self.session, self.inbox, assignments)
         self._show_inbox()
+        if all(item.kind is not inbox_api.InboxKind.CALL_FOR_HELP for item in self.inbox):
+            self.messages.resolved.emit(inbox_api.InboxKind.CALL_FOR_HELP.value)
         if not self.is_projecting:
             self._notifier.update_items(self.inbox)
         return self.inbox
 
     def _announce_call(self, call: inbox_api.InboxItem) -> None:
         open_call = ToastAction(_("Open"), lambda: self.context.open_inbox_item(call))
-        self.messages.warning(_(URGENT_MESSAGE), action=open_call, expires=False)
+        self.messages.warning(_(URGENT_MESSAGE), action=open_call, source=call.kind)
         QApplication.alert(self.window())
 
     def _show_inbox(self) -> None:

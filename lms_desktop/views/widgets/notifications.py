@@ -123,10 +123,10 @@ class Notifier(QObject):
         self._post(Notification(text, "success", hint, action=action, expires=expires))
 
     def warning(
-        self, text: str, *, hint: str = "", action: ToastAction | None = None, expires: bool = True
+        self, text: str, *, hint: str = "", action: ToastAction | None = None, source: str = ""
     ) -> None:
-        """Show a warning toast."""
-        self._post(Notification(text, "warning", hint, action=action, expires=expires))
+        """Show a warning toast. One with a `source` stays until it is dismissed or that is `resolved`."""
+        self._post(Notification(text, "warning", hint, action=action, source=source, expires=not source))
 
     def error(self, error: BaseException, source: str = "") -> None:
         """Show a persistent error toast, and log unexpected errors. `resolved(source)` dismisses it."""

@@ -6,6 +6,7 @@ from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.overview.inbox import InboxItem, InboxKind
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import DesktopNotifier
+from lms_desktop.views.widgets.notifications import Toast
 from lms_desktop.views.widgets.preferences import Preferences
 from tests.views.navigation import go
 
@@ -41,6 +42,11 @@ def test_a_call_waits_for_the_projector_and_stays_until_the_reply(open_app):
     omar.page.reply.text.setPlainText("Come and see me.")
     omar.page.reply.send.click()
     omar.wait_until(lambda: all(item.kind is not InboxKind.CALL_FOR_HELP for item in shell.inbox))
+    assert not [
+        toast
+        for toast in omar.window.findChildren(Toast)
+        if toast.message.text == ALERT and toast.isVisible()
+    ]
 
 
 def test_the_desktop_notification_names_nobody(qtbot, monkeypatch, tmp_path):

@@ -66,6 +66,7 @@ WITHOUT_AUTOSAVE = {
     "ModelsDialog": "a search field",
     "ModelTrialDialog": "read-only",
     "OfferGradesDialog": "chooses who may read grades, which must be decided each time",
+    "TeamDialog": "chooses who may read a submission, which must be decided each time",
     "WithdrawCardsDialog": "one choice from a list of reasons",
     "RunDialog": "input for a running program",
     "_EraseDialog": "its subclasses save the reason",
