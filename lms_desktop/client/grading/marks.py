@@ -4,7 +4,7 @@ A mark keeps all its decimal places until it has been scaled, and is then rounde
 """
 
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from decimal import ROUND_HALF_UP, Decimal
 from typing import Final, NamedTuple
 
@@ -23,6 +23,8 @@ _MAX_QUOTED_LENGTH: Final = 60
 _MAXIMUM: Final = r"\d{1,7}(?:[.,]\d{1,2}0*)?"
 _UNIT: Final = r"(?:points?|pts?\.?|marks?)"
 _MAX_WORDS: Final = rf"max(?:imum|\.)?(?: (?:{_UNIT}|score|grade))?"
+FULL_MARKS_INITIALS: Final = r"(?:[fm]\. ?m\.?|(?-i:FM|MM))"
+"""A pattern for South Asia's "F.M." (full marks) and "M.M." (maximum marks). They can also be a name."""
 _MARK: Final = re.compile(
     r"(?P<value>[-+]?(?:\d{1,7}(?:[.,]\d{0,30})?|[.,]\d{1,30})(?:e[-+]?\d{1,2})?)(?:…|\.\.\.)?"
     rf"\s*(?:(?P<percent>%)|(?:(?:/|(?:out )?of)\s*(?P<out_of>{_MAXIMUM}))?\s*{_UNIT}?)",
@@ -50,7 +52,8 @@ _HEADING_ENDS: Final = tuple(
 _MENTIONS: Final = tuple(
     re.compile(pattern, re.IGNORECASE)
     for pattern in (
-        rf"\b(?:out of|{_MAX_WORDS}|(?:full|total) {_UNIT}) ?[-–:=]? ?(?P<out_of>{_MAXIMUM})(?!\d)",
+        rf"\b(?:out of|{_MAX_WORDS}|(?:full|total) {_UNIT}|{FULL_MARKS_INITIALS})"
+        rf" ?[-–:=]? ?(?P<out_of>{_MAXIMUM})(?!\d)",
         rf"(?:(?<!\d)/|(?<!\d) / )(?P<out_of>{_MAXIMUM})(?![\w/])",  # not "12/05" or "Year 7 / 8"
         rf"[-–:,(\[] ?(?<!\d,)(?P<out_of>{_MAXIMUM}) ?{_UNIT}(?!\w)",
     )
@@ -134,6 +137,20 @@ def read_mark(text: str) -> CellMark:
     else:
         hint = _("Use a mark such as 7.5, 15/20 or 60%.")
     raise InvalidInputError(_("“{text}” is not a valid number of points.").format(text=quoted), hint=hint)
+
+
+def may_be_formatted_as_fractions(texts: Collection[str]) -> bool:
+    """Return whether a column has only proper fractions, 0 and 1, as marks that are formatted as tenths do.
+
+    A spreadsheet shows and exports such a column's 10/10 as 1.
+    """
+    marks = [mark for text in texts if (mark := find_mark(text.partition(" = ")[0]))]
+    fractions = [mark for mark in marks if mark.out_of not in (None, PERCENT)]
+    return (
+        bool(fractions)
+        and all(mark.value * 100 < (mark.out_of or 0) for mark in fractions)
+        and all(mark.value in (0, 1) for mark in marks if mark.out_of is None)
+    )
 
 
 def find_maximum(text: str) -> int | None:

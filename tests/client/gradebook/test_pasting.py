@@ -284,8 +284,24 @@ def test_a_column_of_maximums_belongs_to_the_marks_before_it() -> None:
         "Name|Oral\nMia Larsen|4\nMarks are out of 5",
         "/5\nMia Larsen|4",
         "Nom|Oral\nBarème|5\nMia Larsen|4\nYusuf Demir|5\nA|1\nB|2",
+        "Nom|Oral\nBarème|5\nMia Larsen|4",
+        "Class 7A, F.M. 5\nName|Oral\nMia Larsen|4",
+        "Time: 1 hr|M.M.: 5\nName|Oral\nMia Larsen|4",
+        "F.M.|5\nName|Sex|Oral\nMia Larsen|F|4",
     ],
 )
 def test_a_number_that_may_be_the_maximum_is_asked_about(text: str) -> None:
     assert [scale.is_missing for scale in plan(text).scales] == [True]
     assert saved(text) == ""
+
+
+@pytest.mark.parametrize("other", ["7/10", "7/10 = 0.7"], ids=["csv", "ods"])
+def test_a_1_among_fractions_may_be_full_marks_and_is_refused(other: str) -> None:
+    """A spreadsheet that formats marks as tenths shows and exports 10/10 as 1."""
+    _other, full = plan(f"Name|Oral\nMia Larsen|{other}\nYusuf Demir|1").edits
+    assert "10/10" in full.error
+
+
+def test_a_1_is_a_mark_if_the_column_is_not_formatted_as_fractions() -> None:
+    assert "yusuf Oral 1" in saved("Name|Oral\nMia Larsen|10/10\nYusuf Demir|1")
+    assert "yusuf Oral 1" in saved("Name|Oral\nMia Larsen|7/10\nYusuf Demir|1\nsolo|6")

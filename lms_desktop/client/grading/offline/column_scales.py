@@ -12,12 +12,14 @@ from typing import Final
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.marks import (
+    FULL_MARKS_INITIALS,
     MAX_IMPLIED,
     PERCENT,
     find_mark,
     find_maximum,
     find_mentioned_maximums,
     is_maximum_label,
+    may_be_formatted_as_fractions,
     may_mean_highest,
     read_mark,
     split_heading,
@@ -29,7 +31,8 @@ from lms_desktop.i18n import _
 POSSIBLE_ROLE: Final = "possible"
 """The role of a column that has each row's maximum."""
 _NOT_MARKS: Final = ("name", "id", "username", "version", "grade_id", "feedback")  # roles
-_POINTS_LABEL: Final = re.compile(r"(?i)(total|(total )?(points|marks)):?")  # as in Google Classroom's export
+# Google Classroom's export has "Points".
+_POINTS_LABEL: Final = re.compile(rf"(?i)(total|(total )?(points|marks)|{FULL_MARKS_INITIALS}):?")
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +45,7 @@ class ColumnScale:
         by_line: The maximums of the rows that have their own.
         is_missing: Some marks cannot be imported until the user says what they are out of.
         limit: The most points, for an item that allows more than `possible`.
+        has_fraction_format: A bare 1 may be full marks. See `may_be_formatted_as_fractions`.
     """
 
     column: int
@@ -51,10 +55,16 @@ class ColumnScale:
     by_line: Mapping[int, int] = field(default_factory=dict)
     is_missing: bool = False
     limit: int | None = None
+    has_fraction_format: bool = False
 
     def read(self, line: int, text: str) -> int:
         """Return the points that a cell stands for. Raises `InvalidInputError`."""
         mark = read_mark(text)
+        if self.has_fraction_format and mark.out_of is None and mark.value == 1:
+            raise InvalidInputError(
+                _("Among fractions, 1 can mean one point or full marks."),
+                hint=_("Write it with its maximum, as in 1/10 or 10/10."),
+            )
         out_of = mark.out_of or self.by_line.get(line) or self.out_of
         if out_of is None:
             raise InvalidInputError(self.question)
@@ -98,7 +108,15 @@ def find_scale(sheet: Sheet, column: int, possible: int, *, names_item: bool) ->
     else:
         out_of = _only(shared)
     is_missing = out_of is None and not bare_lines <= by_line.keys()
-    return ColumnScale(column, sheet.column_title(column), possible, out_of, by_line, is_missing)
+    return ColumnScale(
+        column,
+        sheet.column_title(column),
+        possible,
+        out_of,
+        by_line,
+        is_missing,
+        has_fraction_format=may_be_formatted_as_fractions(sheet.values(column)),
+    )
 
 
 def is_maximum_row(cells: Sequence[str]) -> bool:

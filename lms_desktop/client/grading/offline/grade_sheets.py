@@ -187,10 +187,14 @@ class GradeSheetMatcher(Generic[S]):
     def _may_start_with_maximum(self, sheet: Sheet, column: int, possible: int) -> bool:
         """Return whether a row above the students has a number that no mark exceeds, whatever its label."""
         marks = list(filter(None, map(find_maximum, sheet.values(column))))
-        if len(marks) < MIN_NUMBERED_ROWS or max(marks) == possible or not has_student_columns(sheet):
+        if len(marks) < 2 or max(marks) == possible or not has_student_columns(sheet):
             return False
         top = takewhile(lambda row: not self._match_row(sheet, *row).student, sheet.included_rows)
-        return any(find_maximum(join_cells(cells, [column])) == max(marks) for _line, cells in top)
+        rows = [cells for _line, cells in top if find_maximum(join_cells(cells, [column])) == max(marks)]
+        if len(marks) >= MIN_NUMBERED_ROWS:
+            return bool(rows)
+        # Among few marks, an unknown student often has the highest. A label fills only one cell.
+        return any(sum(bool(cell) and not find_maximum(cell) for cell in cells) <= 1 for cells in rows)
 
     def with_headings(self, sheet: Sheet) -> Sheet:
         """Choose the heading rows, which come before the first student. Leave out any row of maximums."""
