@@ -242,3 +242,31 @@ def odp() -> bytes:
 
 def ods() -> bytes:
     return odf("spreadsheet", _odf_table(*TABLE) + _odf_table((SECRET,), style="Answers"))
+
+
+def with_embedded(workbook: bytes, *, in_chart: bool) -> bytes:
+    """A Word file that embeds a workbook, as an object or as the data of a chart of A1:B2."""
+    link = _relationships("package", "/word/embeddings/data.xlsx")
+    body = _wrap("w:p", "<w:r><w:t>Results</w:t></w:r>")
+    parts = {"word/document.xml": _wrap(f"w:document {NAMESPACES}", _wrap("w:body", body))}
+    if in_chart:
+        chart = f'c:chartSpace {NAMESPACES} xmlns:c="{_OOXML}/drawingml/2006/chart"'
+        ranges = _wrap("c:f", "Sheet!$B$1", "Sheet!$A$2", "'Sheet'!$B$2:$B$2")
+        parts["word/_rels/document.xml.rels"] = _relationships("chart", "charts/chart1.xml")
+        parts["word/charts/chart1.xml"] = _wrap(chart, f'{ranges}<c:externalData r:id="rId1"/>')
+        parts["word/charts/_rels/chart1.xml.rels"] = link
+    else:
+        parts["word/_rels/document.xml.rels"] = link
+    return zipped(
+        {**unzipped(_ooxml("wordprocessingml.document", parts)), "word/embeddings/data.xlsx": workbook}
+    )
+
+
+def workbook_of(*sheets: tuple[tuple[str, ...], ...]) -> bytes:
+    workbook = openpyxl.Workbook()
+    for number, rows in enumerate(sheets):
+        sheet = workbook.create_sheet() if number else workbook.active
+        for row in rows:
+            sheet.append(row)
+    workbook.save(output := io.BytesIO())
+    return output.getvalue()

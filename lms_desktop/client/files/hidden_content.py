@@ -29,6 +29,7 @@ _KINDS: Final = {
     "text": N_("hidden text"),
     "cells": N_("hidden cells"),
     "comments": N_("comments"),
+    "embedded": N_("embedded data that its pages do not show"),
 }
 _UNCHECKED_PROBLEMS: Final = ("legacy", "unconverted", "large", "limits")
 

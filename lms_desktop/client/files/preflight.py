@@ -212,7 +212,7 @@ async def with_document_warning(entry: CheckedFile) -> CheckedFile:
 
 def can_hide_content(name: str) -> bool:
     """Return whether `inspect_content` looks into files of this type."""
-    return file_type(name) in _INSPECTED_TYPES or is_document(name) or file_extension(name) == "zip"
+    return file_type(name) in _INSPECTED_TYPES or is_document(name)
 
 
 async def inspect_content(entry: CheckedFile) -> ConversionResult:

@@ -32,6 +32,7 @@ UNPREVIEWED_FORMATS: Final = (
     "xltx",
     "xls",
     "pps",
+    "rtf",
 )
 """The extensions of office documents that get no preview, but can have hidden content."""
 OLE_SIGNATURE: Final = b"\xd0\xcf\x11\xe0"
@@ -98,10 +99,11 @@ class ConversionResult(msgspec.Struct):
     """The outcome of a conversion.
 
     Attributes:
-        hidden: The kinds of content that were left out: notes, slides, text, cells or comments.
+        hidden: The kinds of content that were left out: notes, slides, text, cells, comments or embedded.
         problem: "" on success. Otherwise password, damaged, large, or limits if the engine failed. For
             `LEGACY_FORMATS`, also legacy if LibreOffice was not used, or unconverted if it failed.
-        format: After "inspect", the extension that matches an office document's content.
+        format: After "inspect", the extension that matches an office document's content. It is "" if
+            "clean" would leave some of the hidden content in it.
         cleaned: After "clean", the document without its hidden content.
     """
 
@@ -124,12 +126,13 @@ def is_legacy(name: str, data: bytes) -> bool:
 
 
 def is_document(name: str) -> bool:
-    """Return whether a file is a PDF or an office document, with or without a preview."""
-    return file_type(name) in (FileType.OFFICE, FileType.PDF) or file_extension(name) in UNPREVIEWED_FORMATS
+    """Return whether a file is a PDF, an office document, or a ZIP archive that could hold one."""
+    has_preview = file_type(name) in (FileType.OFFICE, FileType.PDF)
+    return has_preview or file_extension(name) in (*UNPREVIEWED_FORMATS, "zip")
 
 
 def list_documents(archive: zipfile.ZipFile) -> list[zipfile.ZipInfo]:
-    """Return the PDFs and office documents in a ZIP archive, without the lock files of open documents."""
+    """Return the entries of a ZIP archive that `is_document` accepts, without Office's lock files."""
     names = {info: zip_entry_name(info) for info in archive.infolist()}
     return [
         info

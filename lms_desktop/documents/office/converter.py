@@ -33,6 +33,7 @@ from lms_desktop.documents.office.conversion import (
 from lms_desktop.documents.office.numbering import write_labels_as_text
 from lms_desktop.documents.office.package import OfficePackage, is_encrypted_ooxml
 from lms_desktop.documents.office.reader import paginate, read_sections, read_worksheets
+from lms_desktop.documents.office.rich_text import RTF_SIGNATURE, find_hidden_rich_text
 from lms_desktop.documents.office.student_copy import StudentCopy
 from lms_desktop.documents.pdf_comments import has_comments
 from lms_desktop.documents.text.layout import CELL_MARK, TEXT_ATTACHMENT, without_code_marks
@@ -44,7 +45,8 @@ from lms_desktop.system.subprocesses import (
 )
 from lms_desktop.text.encoding import decode_text
 
-_LEGACY_SIGNATURES: Final = (OLE_SIGNATURE, rb"{\rtf")  # Word also saves RTF as .doc
+_LEGACY_SIGNATURES: Final = (OLE_SIGNATURE, RTF_SIGNATURE)  # Word also saves RTF as .doc
+_MAX_ARCHIVE_DEPTH: Final = 4  # An archive can contain itself.
 # No macros and no linked content. Any remaining request goes to a proxy that does not exist.
 _LIBREOFFICE_SETTINGS: Final = {
     "Office.Common/Security/Scripting": {
@@ -71,12 +73,12 @@ def main() -> int:
     return 0
 
 
-def _convert(request: ConversionRequest) -> ConversionResult:
+def _convert(request: ConversionRequest, depth: int = 0) -> ConversionResult:
     try:
         if request.engine == "cells":
             return ConversionResult(worksheets=read_worksheets(request.data))
         if request.engine == "inspect":
-            return _inspect(request)
+            return _inspect(request, depth)
         if request.engine == "clean":
             return ConversionResult(cleaned=StudentCopy(request.data).to_bytes())
         package = OfficePackage(_upgrade(request) if is_legacy(request.name, request.data) else request.data)
@@ -99,15 +101,18 @@ def _convert(request: ConversionRequest) -> ConversionResult:
     return ConversionResult(pdf, sorted(package.hidden))
 
 
-def _inspect(request: ConversionRequest) -> ConversionResult:
+def _inspect(request: ConversionRequest, depth: int) -> ConversionResult:
+    """`depth` counts the archives around the file."""
     data = request.data
     if file_extension(request.name) == "zip":
-        return _inspect_archive(data)
+        return _inspect_archive(data, depth + 1)
     if file_type(request.name) is FileType.PDF:
         from pypdf import PdfReader
 
         return ConversionResult(hidden=["comments"] if has_comments(PdfReader(io.BytesIO(data))) else [])
     if file_extension(request.name) in UNPREVIEWED_FORMATS:
+        if data.startswith(RTF_SIGNATURE):
+            return ConversionResult(hidden=find_hidden_rich_text(data))
         if data.startswith(OLE_SIGNATURE) and not is_encrypted_ooxml(data):
             raise OfficeError("legacy")
     elif file_type(request.name) is not FileType.OFFICE:
@@ -116,19 +121,20 @@ def _inspect(request: ConversionRequest) -> ConversionResult:
         return ConversionResult(hidden=find_hidden_content(request.name, decode_text(request.data) or ""))
     elif is_legacy(request.name, data):
         data = _upgrade(request)
-    package: OfficePackage = StudentCopy(data)
-    if package.format not in CLEANED_FORMATS:
-        package = OfficePackage(data)
-    return ConversionResult(hidden=sorted(package.hidden), format=package.format)
+    copy = StudentCopy(data)
+    package = copy if copy.format in CLEANED_FORMATS else OfficePackage(data)
+    return ConversionResult(hidden=sorted(package.hidden), format=package.format if copy.is_clean else "")
 
 
-def _inspect_archive(data: bytes) -> ConversionResult:
+def _inspect_archive(data: bytes, depth: int) -> ConversionResult:
     """Report what an archive's documents hide, and a problem if any of them could not be checked."""
+    if depth > _MAX_ARCHIVE_DEPTH:
+        raise OfficeError("large")
     hidden: set[str] = set()
     problem = ""
     with zipfile.ZipFile(io.BytesIO(data)) as archive:
         for info in list_documents(archive):
-            result = _convert(ConversionRequest(zip_entry_name(info), archive.read(info), "inspect"))
+            result = _convert(ConversionRequest(zip_entry_name(info), archive.read(info), "inspect"), depth)
             hidden.update(result.hidden)
             if result.problem in ("legacy", "large"):
                 problem = result.problem

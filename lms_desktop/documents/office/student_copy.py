@@ -35,11 +35,15 @@ class StudentCopy(OfficePackage):
     """A .docx or .pptx file without notes, comments, hidden slides, hidden text or tracked deletions.
 
     `hidden` lists the kinds that it had. Files of other formats are not changed.
+
+    Attributes:
+        is_clean: False if an embedded object has hidden content. Removing it would remove what it shows.
     """
 
     def __init__(self, data: bytes) -> None:
         super().__init__(data, keeps_hidden=True)
         self._changed: set[Element] = set()  # the roots of the parts to write anew
+        self.is_clean = True
         if self.format not in CLEANED_FORMATS:
             return
         used = {name: _relationship_ids(root) for name, root in self._parts.items()}
@@ -57,6 +61,7 @@ class StudentCopy(OfficePackage):
         unused = {name: ids - _relationship_ids(self._parts[name]) for name, ids in used.items()}
         self._add_diagram_drawings(unused)
         self._unlink(lambda part, link: link.get("Id") in unused.get(part, ()))
+        self._remove_embedded_data()
 
     def to_bytes(self) -> bytes:
         """Return the document, with only the parts that it still refers to."""
@@ -164,6 +169,27 @@ class StudentCopy(OfficePackage):
                 self._delete(root.iter("{*}timing"))
         legacy = (shape for picture in self.find_all("pict") for shape in picture.iterdescendants("*"))
         self._delete((shape for shape in legacy if "visibility:hidden" in shape.get("style", "")), "text")
+
+    def _remove_embedded_data(self) -> None:
+        """Remove the workbooks that have more than their charts. A chart keeps the values that it draws."""
+        kept = self._reachable_parts()
+        names = {_normalise(name): name for name in self._zip.namelist()}
+        workbooks = []
+        for part, link in self._relationships():
+            name = names.get(_target(part, link))
+            if _type(link) != "package" or name is None or _normalise(part) not in kept:
+                continue
+            from lms_desktop.documents.office.embedded import has_unshown_content  # openpyxl loads slowly.
+
+            is_chart = part in self._parts and local_name(self._parts[part]) == "chartSpace"
+            ranges = [formula.text or "" for formula in self._parts[part].iter("{*}f")] if is_chart else []
+            if has_unshown_content(self._zip.read(name), ranges):
+                self.hidden.add("embedded")
+                if is_chart:
+                    workbooks.append(link)
+                else:
+                    self.is_clean = False
+        self._unlink(lambda part, link: link in workbooks)
 
     def _add_diagram_drawings(self, unused: dict[str, set[str]]) -> None:
         """Add the drawings of removed SmartArt, which only the diagram's own data refers to."""

@@ -19,13 +19,13 @@ from lms_desktop.client.coursework.corrections.parts import ItemPart, load_copy_
 from lms_desktop.client.coursework.corrections.saving import CopyEdit, save_edit
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.errors import InvalidFileError
-from lms_desktop.client.files.hidden_content import find_hidden_content
+from lms_desktop.client.files.hidden_content import find_hidden_content, write_clean_copy
 from lms_desktop.client.import_export.exporter import export_course
 from lms_desktop.client.import_export.importer import CourseImport, ImportOptions
 from lms_desktop.client.plan.bulk_publishing import publish_items, schedule_items
 from lms_desktop.school.courses.materials import Material
 from tests.documents import office_files
-from tests.documents.office_files import SECRET, unzipped
+from tests.documents.office_files import SECRET, TABLE, unzipped, with_embedded, workbook_of
 from tests.e2e.lab import COURSE
 from tests.support.async_tests import async_test
 from tests.support.courses.course_imports import import_new, read, titles
@@ -322,3 +322,47 @@ async def test_pdf_comments_and_zipped_documents_need_a_choice(tmp_path):
         "pack.zip": ("cells", "comments"),
     }
     assert not any(content.is_removable for content in hidden)
+
+
+async def find_in(folder, contents):
+    hidden = await find_hidden_content(await drafts.validate_files(sorted(pack(folder, contents).iterdir())))
+    return {content.entry.file.name: content for content in hidden}
+
+
+@async_test
+async def test_nested_archives_and_rich_text_need_a_choice(tmp_path):
+    inner = office_files.zipped({"marks.xlsx": office_files.xlsx()})
+    deep = inner
+    for _level in range(5):
+        deep = office_files.zipped({"more.zip": deep})
+    contents = {
+        "nested.zip": office_files.zipped({"week.zip": inner}),
+        "deep.zip": deep,
+        "key.rtf": rb"{\rtf1 2 + 2 = {\v 4}{\*\annotation Too easy}}",
+        "plain.rtf": rb"{\rtf1\viewkind4\v0 C:\\v {\pict\bin3 \v }}",
+    }
+    hidden = await find_in(tmp_path / "files", contents)
+    assert {name: content.kinds for name, content in hidden.items()} == {
+        "deep.zip": (),
+        "key.rtf": ("comments", "text"),
+        "nested.zip": ("cells",),
+    }
+
+
+@async_test
+async def test_an_embedded_workbook_is_hidden_content_if_it_has_more_than_the_page_shows(tmp_path):
+    contents = {
+        "chart.docx": with_embedded(workbook_of((*TABLE, (), (SECRET,))), in_chart=True),
+        "object.docx": with_embedded(workbook_of(TABLE, ((SECRET,),)), in_chart=False),
+        "plain-chart.docx": with_embedded(workbook_of(TABLE), in_chart=True),
+        "plain-object.docx": with_embedded(workbook_of(TABLE), in_chart=False),
+    }
+    hidden = await find_in(tmp_path / "files", contents)
+    assert {name: content.is_removable for name, content in hidden.items()} == {
+        "chart.docx": True,
+        "object.docx": False,
+    }
+    copy = await write_clean_copy(hidden["chart.docx"].entry, tmp_path / "private" / "copies", "chart")
+    parts = unzipped(copy.path.read_bytes())
+    assert "word/embeddings/data.xlsx" not in parts
+    assert b"externalData" not in parts["word/charts/chart1.xml"]
