@@ -3,16 +3,23 @@
 A mark belongs to a plan ID, so it survives edits, and applies whenever that item is a draft. It is stored as
 a key of the course's `ImportHistory`, which every rules version has. The exception is stored in the same
 way: a file whose hidden content a teacher has chosen to include.
+
+Releases before 0.6.0 imported what a source had hidden as ordinary drafts. Nothing tells those from the
+import's other drafts, so all of them are Staff only until the same source is imported again.
 """
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from hashlib import sha256
+from typing import Final
 
 from lms_desktop.client.courses.placement import new_plan_id
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.school.courses.materials import FileSet
 from lms_desktop.school.import_history import MAX_IMPORTED_KEYS, ImportHistory, StaffOnly
+
+HAS_MARKS_KEY: Final = int.from_bytes(sha256(b"has-marks").digest()[:6])
+"""An `ImportHistory` with this key lists items whose marks were saved when they were imported."""
 
 
 def _key(plan_id: int, mark: StaffOnly) -> int:
@@ -23,18 +30,30 @@ def _file_key(file_hash: bytes) -> int:
     return int.from_bytes(sha256(b"included/" + file_hash).digest()[:6])
 
 
-async def _load_keys(session: Session, course_id: int) -> set[int]:
+async def _load_history(session: Session, course_id: int) -> list[ImportHistory]:
     # Marks whose key has been lost belong to drafts that are lost too.
-    history = await load_records(session, ImportHistory, course=course_id, skip_locked=True)
-    return {key for record in history for key in record.content.keys}
+    records = await load_records(session, ImportHistory, course=course_id, skip_locked=True)
+    return [record.content for record in records]
 
 
-async def load_marks(session: Session, course_id: int, plan_ids: Iterable[int]) -> dict[int, StaffOnly]:
+async def _load_keys(session: Session, course_id: int) -> set[int]:
+    return {key for part in await _load_history(session, course_id) for key in part.keys}
+
+
+def find_keys_with_marks(history: Sequence[ImportHistory]) -> set[int]:
+    """Return the keys of the imports that saved their marks. See `HAS_MARKS_KEY`."""
+    return {key for part in history if HAS_MARKS_KEY in part.keys for key in part.keys}
+
+
+async def load_marks(session: Session, course_id: int, plan_ids: Collection[int]) -> dict[int, StaffOnly]:
     """Return the strictest mark of each of these items that has one, by plan ID."""
-    keys = await _load_keys(session, course_id)
+    history = await _load_history(session, course_id)
+    keys = {key for part in history for key in part.keys}
     if not keys:
         return {}
-    return {plan_id: mark for plan_id in plan_ids for mark in StaffOnly if _key(plan_id, mark) in keys}
+    unknown = keys.intersection(plan_ids) - find_keys_with_marks(history)
+    marks = {plan_id: mark for plan_id in plan_ids for mark in StaffOnly if _key(plan_id, mark) in keys}
+    return dict.fromkeys(unknown, StaffOnly.ITSELF) | marks
 
 
 async def save_marks(session: Session, course_id: int, marks: Mapping[int, StaffOnly]) -> list[WriteResult]:

@@ -29,6 +29,7 @@ from lms_desktop.client.courses.scheme import (
     save_item_rule,
     store_scheme,
 )
+from lms_desktop.client.courses.staff_only import HAS_MARKS_KEY
 from lms_desktop.client.gradebook.settings import save_manual_column
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubrics.rubrics import save_rubric
@@ -373,4 +374,4 @@ async def test_the_history_lists_each_key_once_in_its_released_format(course: Ta
     for _ in range(2):
         await course.run_import(REPORT, questions=(QUESTION,))
     (history,) = await load_records(course.teacher, ImportHistory, course=course.id)
-    assert history.content.keys == (REPORT.plan_id, int.from_bytes(content_key(QUESTION)[:6]))
+    assert history.content.keys == (REPORT.plan_id, int.from_bytes(content_key(QUESTION)[:6]), HAS_MARKS_KEY)
