@@ -26,6 +26,7 @@ from lms_desktop.school.courses import (
     assignments,  # noqa: F401
     courses,  # noqa: F401
     drafts,  # noqa: F401
+    earlier_schedules,  # noqa: F401
     images,  # noqa: F401
     key_holders,  # noqa: F401
     materials,  # noqa: F401

@@ -4,12 +4,13 @@ import asyncio
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
-from unittest.mock import patch
+from unittest.mock import AsyncMock, patch
 
 import pytest
 
 from lms_desktop import wire
-from lms_desktop.client.courses import announcements, extensions
+from lms_desktop.client.courses import announcements, drafts, extensions
+from lms_desktop.client.courses.scheduled_files import clean_scheduled_files
 from lms_desktop.client.errors import FeatureUnavailableError
 from lms_desktop.client.machines.updates import load_update_progress, upgrade_rules_version
 from lms_desktop.client.overview.inbox import load_inbox
@@ -19,6 +20,8 @@ from lms_desktop.client.submissions.unread_assignments import mark_assignment_se
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import AssignmentSeen
+from lms_desktop.school.courses.materials import Material
+from tests.documents import office_files
 from tests.e2e.lab import HOUR_MS, Classroom, create_classroom, new_assignment, submit_file
 from tests.e2e.laptop import Laptop, create_laptop_node, join_laptop
 from tests.node.launcher import node_command
@@ -109,3 +112,30 @@ async def test_a_newer_option_names_the_laptop_and_works_after_enable_now(room: 
     assert (await load_update_progress(room.admin)).rules_version == wire.RULES_VERSION
     for action in (schedule_quiz, close_assignment):
         await action(room)
+
+
+@pytest.mark.parametrize("room", [2], indirect=True)
+@async_test
+async def test_files_that_were_scheduled_before_the_update_lose_their_hidden_content(room, tmp_path):
+    teacher = room.instructor
+    publish_at = await teacher.now_ms() + HOUR_MS
+    for name, data in (("deck.pptx", office_files.pptx()), ("marks.xlsx", office_files.xlsx())):
+        (tmp_path / name).write_bytes(data)
+        files = await drafts.validate_files([tmp_path / name])
+        with patch.object(drafts, "find_files_to_clean", AsyncMock(return_value=[])):  # as in 0.5.0
+            content = Material(name)
+            await drafts.save_draft(
+                teacher, course=room.course, content=content, files=files, publish_at=publish_at
+            )
+    await upgrade_rules_version(room.admin)
+
+    (warning,) = [warning async for warning in clean_scheduled_files(teacher)]
+    assert warning.startswith("“marks.xlsx” is no longer scheduled.")
+    (scheduled,) = [
+        each for each in await drafts.list_drafts(teacher, course=room.course) if each.row.scheduled_at
+    ]
+    assert (scheduled.content.title, scheduled.row.scheduled_at) == ("deck.pptx", publish_at)
+    stored = drafts.get_draft_files(teacher, scheduled)
+    parts = office_files.unzipped(await stored.read(stored.files[0]))
+    assert not any(office_files.SECRET.encode() in part for part in parts.values())
+    assert [warning async for warning in clean_scheduled_files(teacher)] == []

@@ -9,7 +9,7 @@ import os
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from lms_desktop.client.courses.placement import new_plan_id
 from lms_desktop.client.courses.staff_only import load_included, load_marks, save_included, save_marks
@@ -24,10 +24,12 @@ from lms_desktop.client.files.hidden_content import (
 )
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.session import Session
-from lms_desktop.i18n import _
+from lms_desktop.i18n import N_, _
 from lms_desktop.school.import_history import StaffOnly
 from lms_desktop.system.filesystem import remove_folder
 from lms_desktop.trust.receipts import FileEntry
+
+HELD_BACK_HINT: Final = N_("The item is now Staff only. Replace the file, or publish it from its own menu.")
 
 
 class HiddenContentError(InvalidInputError):
@@ -103,7 +105,7 @@ async def _require_removable(
             await save_marks(session, course_id, {plan_id: StaffOnly.HIDDEN_CONTENT})
             raise HiddenContentError(
                 f"{content.entry.file.name}: {content.description}",
-                hint=_("The item is now Staff only. Replace the file, or publish it from its own menu."),
+                hint=_(HELD_BACK_HINT),
             )
 
 

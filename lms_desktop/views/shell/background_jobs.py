@@ -7,6 +7,7 @@ from collections.abc import Callable
 from PySide6.QtCore import QObject, QTimer
 
 from lms_desktop.client.attendance import signed_in
+from lms_desktop.client.courses.scheduled_files import clean_scheduled_files
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.grading import team_sharing
 from lms_desktop.client.home_access.devices import refresh_pins
@@ -47,6 +48,8 @@ class BackgroundJobs(QObject):
             self._tasks.start(self._recover_lost_submissions())
         else:
             self._tasks.start(self._context.rewrapper.run())
+            if not self._tasks.is_running("scheduled_files"):
+                self._tasks.start(self._clean_scheduled_files(), key="scheduled_files", on_error=_is_expected)
             self.share_team_work()
 
     def share_team_work(self) -> None:
@@ -82,6 +85,10 @@ class BackgroundJobs(QObject):
     def _restore_quarantined_saves(self) -> None:
         if not (self._session.locked or self._tasks.is_running("quarantine")):
             self._tasks.start(self._context.rewrapper.run_if_saves_arrived(), key="quarantine")
+
+    async def _clean_scheduled_files(self) -> None:
+        async for warning in clean_scheduled_files(self._session):
+            self._context.messages.warning(warning, source=warning)  # It stays until it is dismissed.
 
     async def _recover_lost_submissions(self) -> None:
         for warning in await self._lost_submissions.run():
