@@ -1,6 +1,7 @@
 """Finds removable drives. These functions can block on a disk, so call them from a thread or subprocess."""
 
 import os
+import re
 import sys
 from pathlib import Path
 from typing import Any, Final
@@ -13,6 +14,7 @@ MEMORY_FILE_SYSTEMS: Final = frozenset({"tmpfs", "devtmpfs", "ramfs"})
 SYSFS: Final = Path("/sys")
 SIMULATED_DRIVES_VARIABLE: Final = "LMS_DESKTOP_SIMULATED_DRIVES"
 """For tests, which cannot mount drives: paths that start with its value are never taken to be in memory."""
+_SHARE: Final = re.compile(r"[/\\]{2}(?:[^/\\]*@)?(?P<smb>[^/\\?]+)|(?P<nfs>[^/]{2,}):/")
 
 
 def list_removable_drives() -> list[Path]:
@@ -53,7 +55,15 @@ def external_disks(folder: Path, data_dir: Path) -> frozenset[str]:
     own_folders = (data_dir, Path(data_dir.absolute().anchor), Path.home())
     own_disks = (_disks_of(path) for path in own_folders if os.access(path, os.F_OK))
     is_own = any(disks & each for each in own_disks) or is_in_memory(folder)
-    return frozenset() if is_own else disks
+    return frozenset() if is_own else disks | _servers_of(folder)
+
+
+def _servers_of(folder: Path) -> set[str]:
+    """Name the server of a network share, because its shares probably fail together."""
+    path = folder.resolve()
+    mount = _find_mount(path)
+    share = _SHARE.match(path.drive or (mount.device if mount else ""))
+    return {f"server {(share['smb'] or share['nfs']).lower()}"} if share else set()
 
 
 def is_in_memory(folder: Path) -> bool:

@@ -74,3 +74,19 @@ def test_an_encrypted_logical_volume_is_traced_to_its_disks(tmp_path, monkeypatc
 @pytest.mark.skipif(sys.platform != "win32", reason="needs Windows")
 def test_windows_names_the_disk_of_a_folder(tmp_path):
     assert all(disk.startswith("disk ") for disk in drives._disks_of(tmp_path))
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="uses Linux's names of shares")
+@pytest.mark.parametrize(
+    ("other", "is_same_drive"), [("//NAS/b", True), ("nas:/export/b", True), ("//office/a", False)]
+)
+def test_two_shares_of_one_server_are_one_drive(tmp_path, monkeypatch, other, is_same_drive):
+    first = tmp_path.resolve() / "a"
+    second = tmp_path.resolve() / "b"
+    mounts = [
+        SimpleNamespace(mountpoint=str(folder), fstype="cifs", device=device, opts="rw")
+        for folder, device in ((first, "//nas/a"), (second, other))
+    ]
+    monkeypatch.setattr(psutil, "disk_partitions", lambda **_options: mounts)
+    monkeypatch.setattr(drives, "_disks_of", lambda path: frozenset([str(path)]))
+    assert bool(external_disks(first, tmp_path) & external_disks(second, tmp_path)) is is_same_drive
