@@ -5,6 +5,8 @@ school therefore never runs with the old access, even if the power fails straigh
 
 The original commands cannot be sent again, because their proofs and keys belong to the records that are set
 aside. A changed passphrase is therefore reset instead, and a course's key is rotated anew.
+
+A repair that keeps the working school starts no epoch, so it sends the same commands to that school.
 """
 
 from collections.abc import Awaitable, Callable, Sequence
@@ -19,17 +21,18 @@ from lms_desktop.client.connection.link import Link
 from lms_desktop.client.connection.timeouts import ClientTimeouts
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.key_sharing.hand_over import build_staff_removal
-from lms_desktop.client.machines.repair_summary import describe_closure, needs_reset
+from lms_desktop.client.machines.repair_summary import describe_closure, describe_ended_access, needs_reset
 from lms_desktop.client.passphrases.passphrases import build_change
 from lms_desktop.client.people.recovery_kit import Appointment
 from lms_desktop.client.session import Person, Session
 from lms_desktop.client.signin.signin import load_school
 from lms_desktop.i18n import _
 from lms_desktop.protocol import repair as steps
-from lms_desktop.protocol.local import RowsPage, RunQuery
+from lms_desktop.protocol.local import ItemState, RowsPage, RunQuery, Submit
 from lms_desktop.protocol.repair import Closure, ClosureKind
 from lms_desktop.protocol.rpc import Request, ResponseT
 from lms_desktop.school.home_access.devices import DeviceRevoke
+from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import Outcome, outcome_text
 from lms_desktop.school.people.people import (
     UNUSABLE_INVITATION_PREFIX,
@@ -122,10 +125,7 @@ async def close_access(
         if closure.kind is ClosureKind.PASSPHRASE and closure.subject == session.person.number:
             has_own_passphrase_ended = True
             continue
-        if needs_reset(closure, kit_public):
-            command: Command = PersonInvite(closure.subject, _unusable_invitation())
-        else:
-            command = await _build_command(session, closure, kit)
+        command = await _build_command(session, closure, kit)
         if code := await _add(link, session, command):
             raise _refusal(describe_closure(closure, kit_public), code, is_appointed=sign_in is not None)
     if has_own_passphrase_ended:  # This comes last, because it replaces the key that signs.
@@ -135,6 +135,42 @@ async def close_access(
             raise ClientError(str(outcome_text(code)))
         sign_in = NewSignIn(row.username, change.passphrase)
     return sign_in
+
+
+async def close_in_working_school(
+    link: Link, closures: Sequence[Closure], administrator: Administrator, kit: RecoveryKey | None
+) -> None:
+    """Send the commands that end this access to a node that has caught up.
+
+    Raises:
+        ClientError: Some were rejected or have not committed. The error names them, and the others are done.
+    """
+    session = Session(link, await load_school(link), administrator.person, administrator.keys, Path())
+    failed = []
+    for closure in sorted(closures, key=lambda each: each.kind):
+        try:
+            is_done = await _commit(session, await _build_command(session, closure, kit))
+        except ClientError:
+            is_done = False
+        if not is_done:
+            failed.append(describe_ended_access(closure))
+    if failed:
+        raise ClientError(
+            _("The school has been repaired, but these changes could not be repeated: {changes}").format(
+                changes=" ".join(failed)
+            ),
+            hint=_("Sign in as an administrator and repeat them."),
+        )
+
+
+async def _commit(session: Session, command: Command) -> bool:
+    """`Session.send` would keep a checkpoint in the user's folder, which this session does not have."""
+    envelope = session.sign(session.keys, session.new_command_id(), command)
+    timeouts = session.link.timeouts
+    request = Submit(envelope.raw, None, _("Repair the school"))
+    item = await session.link.call(request, timeout_s=timeouts.outbox_s)
+    item = await session.wait_for_state(item, until=ItemState.ACCEPTED, timeout_s=timeouts.first_sign_in_s)
+    return item.state in (ItemState.ACCEPTED, ItemState.DURABLE)
 
 
 async def _appoint(link: NewEpochLink, kit: RecoveryKey) -> tuple[Administrator, NewSignIn]:
@@ -158,7 +194,11 @@ def _unusable_invitation() -> bytes:
 
 
 async def _build_command(session: Session, closure: Closure, kit: RecoveryKey | None) -> Command:
+    if needs_reset(closure, kit.encryption.public if kit else b""):
+        return PersonInvite(closure.subject, _unusable_invitation())
     match closure.kind:
+        case ClosureKind.MACHINE:
+            return MachineUpdate(closure.subject, None, None, None, retire=True)
         case ClosureKind.NEW_KIT:
             return WaitCancel(closure.subject)
         case ClosureKind.DEVICE:

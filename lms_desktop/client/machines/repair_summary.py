@@ -25,6 +25,8 @@ UNDO_WARNING: Final = N_(
     "has, repeat that after the repair."
 )
 CLOSURES_HEADING: Final = N_("This access ended in the records that are set aside, and stays closed.")
+WORKING_SCHOOL_WARNING: Final = N_("Closing this access in a working school needs an administrator.")
+WORKING_SCHOOL_HINT: Final = N_("Search again with an administrator's username and passphrase as well.")
 _CLOSURE_TEXTS: Final = {
     ClosureKind.NEW_KIT: N_("The new recovery kit {name} stays cancelled."),
     ClosureKind.DEVICE: N_("The device “{title}” of {name} stays removed."),
@@ -37,8 +39,8 @@ _CLOSURE_TEXTS: Final = {
     ClosureKind.KIT: N_("The recovery kit {name} was replaced or suspended, and stays suspended."),
 }
 OPEN_ACCESS_HEADING: Final = N_(
-    "These changes ended someone's access in other records, but the working school lacks them. Repeat them, "
-    "unless a thief made them."
+    "These changes ended someone's access in other records, but this repair does not repeat them. Do so "
+    "yourself, unless a thief made them."
 )
 _OPEN_ACCESS_TEXTS: Final = {
     ClosureKind.NEW_KIT: N_("The new recovery kit {name} was cancelled."),
@@ -117,6 +119,11 @@ def needs_reset(closure: Closure, kit_public: bytes) -> bool:
     return closure.kind in (ClosureKind.PASSPHRASE, ClosureKind.INVITATION)
 
 
+def describe_ended_access(closure: Closure) -> str:
+    """Say what happened in the records that are set aside."""
+    return _(_OPEN_ACCESS_TEXTS[closure.kind]).format(name=closure.name, title=closure.title)
+
+
 def describe_closure(closure: Closure, kit_public: bytes) -> str:
     """Return a sentence that names the access which stays closed."""
     if closure.kind is ClosureKind.COURSE_STAFF and needs_reset(closure, kit_public):
@@ -152,9 +159,20 @@ class RepairSummary:
     @property
     def closures(self) -> list[Closure]:
         """The access that stays closed unless the user reopens it. Nobody is shut out by her own repair."""
-        if self.plan.action is not RepairAction.NEW_EPOCH:
-            return []
-        return [each for each in self.plan.closures if not self._shuts_out_user(each)]
+        return [each for each in self._ended_access if not self._is_only_named(each)]
+
+    @property
+    def _ended_access(self) -> list[Closure]:
+        closures = [each for each in self.plan.closures if not self._shuts_out_user(each)]
+        if self.plan.action is RepairAction.NEW_EPOCH:
+            return closures
+        # Nobody removed a machine that another repair only gave up as lost.
+        return [each for each in closures if each.author_name or each.kind is not ClosureKind.MACHINE]
+
+    def _is_only_named(self, closure: Closure) -> bool:
+        """A working school runs on, so the user changes her own passphrase in it as usual."""
+        is_own = closure.kind is ClosureKind.PASSPHRASE and closure.subject == self.administrator
+        return closure.was_reviewed or (is_own and self.plan.action is not RepairAction.NEW_EPOCH)
 
     def _shuts_out_user(self, closure: Closure) -> bool:
         if closure.subject != self.administrator:
@@ -168,14 +186,11 @@ class RepairSummary:
         return [self._with_origin(describe_closure(each, self.kit_public), each) for each in self.closures]
 
     def _describe_open_access(self) -> list[str]:
-        """Name the ended access that a working school lacks.
-
-        It is not closed unasked, because the repair that started that school may have reopened it on purpose.
-        """
+        """Name the ended access that the repair leaves open."""
         lines = [
-            self._with_origin(_(_OPEN_ACCESS_TEXTS[each.kind]).format(name=each.name, title=each.title), each)
-            for each in self.plan.closures
-            if each.author_name or each.kind is not ClosureKind.MACHINE  # Another repair only gave it up.
+            self._with_origin(describe_ended_access(each), each)
+            for each in self._ended_access
+            if self._is_only_named(each)
         ]
         return [_(OPEN_ACCESS_HEADING), *lines] if lines else []
 
@@ -192,6 +207,8 @@ class RepairSummary:
         kinds = {each.kind for each in closures}
         reset = {each.subject for each in closures if needs_reset(each, self.kit_public)}
         lines = []
+        if self.administrator is None and self.plan.action is not RepairAction.NEW_EPOCH:
+            return [_(WORKING_SCHOOL_WARNING), _(WORKING_SCHOOL_HINT)]
         if self.administrator is None and kinds - {ClosureKind.MACHINE}:
             lines.append(_("To keep this access closed, the kit appoints you as a new administrator."))
         if self.administrator is None and any(each.needs_established for each in closures):
@@ -241,11 +258,8 @@ class RepairSummary:
                 )
             ]
         else:
-            lines = [
-                _("The school is working, so its records stay as they are. Only missing files are added.")
-            ]
-        if plan.action is not RepairAction.NEW_EPOCH:
-            lines += self._describe_open_access()
+            lines = [_("The school is working, so its records are kept, and missing files are added.")]
+        lines += self._describe_open_access()
         if self.needs_administrator:
             lines.insert(0, _(ADMINISTRATOR_WARNING))
         if self.newest_backup_ms is None:

@@ -26,7 +26,7 @@ from lms_desktop.client.signin import signin
 from lms_desktop.client.waits import cancel_waiting_change
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.node.recovery.archive import archive_folders
-from lms_desktop.protocol.repair import ClosureKind
+from lms_desktop.protocol.repair import ClosureKind, RepairAction
 from lms_desktop.school.courses.key_holders import list_staff_access
 from lms_desktop.school.home_access.devices import DeviceKind
 from lms_desktop.school.people.recovery_kit import KitStatus, get_kit, list_kits
@@ -283,9 +283,7 @@ async def test_choosing_between_histories_closes_only_what_the_other_one_ended(c
         (working,) = (history for history in await repair.list_histories() if history.epoch == 2)
         keeping = await repair.prepare(working)
         await repair.cancel()
-        assert keeping.closures == []
-        (line,) = (line for line in keeping.describe() if mia.name in line)
-        assert line.startswith(f"The account of {mia.name} was deactivated. Last changed by")
+        assert listed(keeping) == {(ClosureKind.ACCOUNT, mia.name)}
 
         summary = await repair_school(
             new.link, kit_and_ines(classroom), tmp_path / "newer", choose=lambda history: history.epoch == 1
@@ -294,6 +292,64 @@ async def test_choosing_between_histories_closes_only_what_the_other_one_ended(c
         assert listed(summary) == {(ClosureKind.ACCOUNT, yusuf.name), (ClosureKind.MACHINE, "A")}
         accounts = await people.list_accounts(await sign_in(school, "ines", new))
         assert {row.name for row in accounts if not row.active} == {mia.name, yusuf.name}
+
+
+@pytest.mark.parametrize("action", [RepairAction.ADD_FILES, RepairAction.FOLLOW], ids=["drive", "computer"])
+@async_test
+async def test_keeping_the_working_version_closes_what_the_other_one_ended(classroom, tmp_path, action):
+    school = classroom.school
+    (old,) = school.nodes
+    mia = classroom.students[0].person
+    await copy_to(classroom, tmp_path / "older")
+    await people.set_active(classroom.admin, person=mia.number, active=False)
+    await copy_to(classroom, tmp_path / "newer")
+    old.kill()
+    (new,) = create_demo_nodes(school.folder, ("N",))
+    with closing(new):
+        await new.restart()
+        await repair_school(new.link, kit_and_ines(classroom), tmp_path / "older")
+        await settle(new)
+        admin = await sign_in(school, "ines", new)
+        await people.add_person(admin, person=people.NewPerson("nora", "Nora", Role.INSTRUCTOR))
+
+        link = new.link
+        if action is RepairAction.FOLLOW:
+            await old.restart()
+            link = old.link
+
+        def is_working(history):
+            return history.epoch == 2
+
+        with pytest.raises(SignInError, match="needs an administrator"):
+            await repair_school(link, kit_alone(classroom), tmp_path / "newer", choose=is_working)
+        summary = await repair_school(link, kit_and_ines(classroom), tmp_path / "newer", choose=is_working)
+        assert summary.plan.action is action
+        assert [row.name for row in await people.list_accounts(admin) if not row.active] == [mia.name]
+
+
+@async_test
+async def test_a_later_repair_does_not_repeat_a_thiefs_unticked_change(classroom, tmp_path):
+    (node,) = classroom.school.nodes
+    mia = classroom.students[0].person
+    until_ms = await mark_time(classroom.admin)
+    await people.set_active(classroom.admin, person=mia.number, active=False)
+    await copy_to(classroom, tmp_path / "thief")
+    await go_back(classroom, until_ms, reopened_names=[mia.name])
+    admin = await sign_in(classroom.school, "ines")
+    until_ms = await mark_time(admin)
+    await people.add_person(admin, person=people.NewPerson("nora", "Nora", Role.INSTRUCTOR))
+
+    summary = await repair_school(
+        node.link,
+        kit_and_ines(classroom),
+        tmp_path / "thief",
+        choose=lambda history: history.epoch == 2,
+        until_ms=until_ms,
+    )
+    await settle(node)
+    accounts = await people.list_accounts(await sign_in(classroom.school, "ines"))
+    assert all(row.active for row in accounts)
+    assert any(line.startswith(f"The account of {mia.name} was deactivated") for line in summary.describe())
 
 
 @async_test
