@@ -82,4 +82,3 @@ nav:
       - development/recipes.md
       - development/releasing.md
       - development/dependencies.md
-      - development/limitations.md
