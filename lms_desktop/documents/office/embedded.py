@@ -19,7 +19,7 @@ def has_unshown_content(data: bytes, chart_ranges: Sequence[str]) -> bool:
 
     Args:
         chart_ranges: The references of the chart that uses the file, such as "Sheet1!$A$2:$A$5". They are
-            empty for an embedded object, which shows one sheet.
+            empty for an embedded object, which shows one sheet's `oleSize` (ECMA-376 part 1).
     """
     try:
         package = OfficePackage(data)
@@ -30,7 +30,8 @@ def has_unshown_content(data: bytes, chart_ranges: Sequence[str]) -> bool:
         return True
     if len(sheets) > 1:
         return True
-    return bool(chart_ranges) and any(_has_cells_outside(sheet, chart_ranges) for sheet in sheets)
+    shown = chart_ranges or [size.get("ref", "") for size in package.find_all("oleSize")]
+    return bool(shown) and any(_has_cells_outside(sheet, shown) for sheet in sheets)
 
 
 def _has_cells_outside(sheet: Worksheet, references: Sequence[str]) -> bool:

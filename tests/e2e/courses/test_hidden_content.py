@@ -349,17 +349,28 @@ async def test_nested_archives_and_rich_text_need_a_choice(tmp_path):
     }
 
 
+def showing(workbook, cells):
+    parts = unzipped(workbook)
+    size = f'<oleSize ref="{cells}"/></workbook>'.encode()
+    return office_files.zipped(
+        {**parts, "xl/workbook.xml": parts["xl/workbook.xml"].replace(b"</workbook>", size)}
+    )
+
+
 @async_test
 async def test_an_embedded_workbook_is_hidden_content_if_it_has_more_than_the_page_shows(tmp_path):
     contents = {
         "chart.docx": with_embedded(workbook_of((*TABLE, (), (SECRET,))), in_chart=True),
         "object.docx": with_embedded(workbook_of(TABLE, ((SECRET,),)), in_chart=False),
+        "cropped.docx": with_embedded(showing(workbook_of((*TABLE, (SECRET,))), "A1:B2"), in_chart=False),
+        "plain-cropped.docx": with_embedded(showing(workbook_of(TABLE), "A1:B2"), in_chart=False),
         "plain-chart.docx": with_embedded(workbook_of(TABLE), in_chart=True),
         "plain-object.docx": with_embedded(workbook_of(TABLE), in_chart=False),
     }
     hidden = await find_in(tmp_path / "files", contents)
     assert {name: content.is_removable for name, content in hidden.items()} == {
         "chart.docx": True,
+        "cropped.docx": False,
         "object.docx": False,
     }
     copy = await write_clean_copy(hidden["chart.docx"].entry, tmp_path / "private" / "copies", "chart")
