@@ -26,7 +26,7 @@ OTHER_CONTENT = {
         draft topic-key copy-links quiz-answer-key practice-key exam-key grading-scheme scheme-conflict-closed
         import-history subject-coefficient
         manual-column subject-without-reports comment rubric code-tests visible-tests question-batch
-        revealed-questions""",
+        quiz-release-state revealed-questions""",
 }
 OTHER_TABLES = {
     "Exported with their items": """

@@ -136,6 +136,11 @@ class QuizKey(Record):
         """Points possible in every attempt, in hundredths."""
         return sum(slot.count * slot.points for slot in self.slots)
 
+    def question_order(self) -> list[int]:
+        """Return the indexes of the items that ask for an answer, in the author's order."""
+        indexes = dict.fromkeys(index for slot in self.slots for index in slot.pool)
+        return [index for index in indexes if self.items[index].body.fields()]
+
     def content(self) -> QuizContent:
         """Return the part that students may see."""
         prompts = tuple(item.prompt(index) for index, item in enumerate(self.items))

@@ -381,6 +381,7 @@ def test_only_these_staff_records_may_be_replaced_without_a_notice() -> None:
     markers = {"ConflictClosed", "LoweredHand", "OfferClosed", "SubjectWithoutReports"}
     derived = {
         *("CopyLinks", "ExamKey", "ImportHistory", "IssuedGrade", "PrintRun", "QuizReview", "RestoredKeys"),
-        *("RevealedQuestions", "TeamAnnotations", "TeamWork", "TransferMapping", "TransferOffer"),
+        *("QuizReleaseState", "RevealedQuestions", "TeamAnnotations", "TeamWork"),
+        *("TransferMapping", "TransferOffer"),
     }
     assert unreported == merged | needs_quorum | markers | derived

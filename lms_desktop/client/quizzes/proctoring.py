@@ -4,10 +4,17 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import MAX_MINUTES
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.quizzes.attempt import INTERRUPTION_MS, lost_time
-from lms_desktop.client.quizzes.autosaves import AttemptAccess, AttemptPresence, read_presence
+from lms_desktop.client.quizzes.autosaves import (
+    AttemptAccess,
+    AttemptPresence,
+    distinct_saves,
+    read_autosaves,
+    read_presence,
+)
 from lms_desktop.client.quizzes.lost_starts import read_start_copies
 from lms_desktop.client.quizzes.timing import cluster_time, load_extra_time
 from lms_desktop.client.records import load_record, release_records
@@ -42,6 +49,7 @@ class LiveAttempt:
         presence: The last heartbeat, or None if none can be reached.
         silent_ms: The time since then, or since the start.
         is_start_missing: A disaster recovery lost its start. Staff can collect it or let it start again.
+        responses: The latest saved answers of an open attempt.
     """
 
     row: AttemptRow
@@ -50,6 +58,7 @@ class LiveAttempt:
     silent_ms: int
     now: int
     is_start_missing: bool = False
+    responses: tuple[Response, ...] = ()
 
     @property
     def is_connected(self) -> bool:
@@ -128,6 +137,7 @@ async def load_live_attempts(session: Session, quiz: QuizRow) -> list[LiveAttemp
     """Return the attempts of the students whom the user teaches. Works without a quorum; poll it."""
     taught = await load_taught_attempts(session, quiz, thorough=False)
     heartbeats = await read_presence(session, quiz, taught.access, thorough=False)
+    responses = await _read_open_answers(session, quiz, taught)
     extra = await load_extra_time(session, quiz.course)
     now = await cluster_time(session)
     attempts = []
@@ -135,10 +145,25 @@ async def load_live_attempts(session: Session, quiz: QuizRow) -> list[LiveAttemp
         received, presence = heartbeats.get(row.attempt, (None, None))
         silent_ms = max(0, now - row.started) if received is None else received.age_ms
         deadline = row.deadline(extra.get(row.student, 0))
-        attempts.append(
-            LiveAttempt(row, deadline, presence, silent_ms, now, row.attempt not in taught.started)
-        )
+        is_start_missing = row.attempt not in taught.started
+        given = responses.get(row.attempt, ())
+        attempts.append(LiveAttempt(row, deadline, presence, silent_ms, now, is_start_missing, given))
     return attempts
+
+
+async def _read_open_answers(
+    session: Session, quiz: QuizRow, taught: TaughtAttempts
+) -> dict[int, tuple[Response, ...]]:
+    """Return the answers that each open attempt would continue with, by attempt ID."""
+    open_ids = {row.attempt for row in taught.rows if row.submission is None}
+    access = {attempt: key for attempt, key in taught.access.items() if attempt in open_ids}
+    if not access:
+        return {}
+    responses = {}
+    for attempt, saves in (await read_autosaves(session, quiz, access, thorough=False)).items():
+        if heads := distinct_saves(save for save in saves if not save.is_quarantined):
+            responses[attempt] = heads[0].answers.responses
+    return responses
 
 
 async def start_sitting(session: Session, quiz: QuizRow, students: Sequence[int]) -> WriteResult:

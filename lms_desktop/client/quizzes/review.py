@@ -15,6 +15,7 @@ from lms_desktop.assessment.quiz import MAX_QUESTIONS, MAX_QUIZ_BYTES, QuizKey
 from lms_desktop.client.errors import InvalidInputError, as_update_required
 from lms_desktop.client.files.blobs import hash_mismatch_error
 from lms_desktop.client.quizzes.publishing import load_student_questions
+from lms_desktop.client.quizzes.release_state import load_release_state
 from lms_desktop.client.quizzes.submitting import read_submitted_answers
 from lms_desktop.client.records import load_record, read_blob, upload_blob
 from lms_desktop.client.session import Session
@@ -171,6 +172,12 @@ async def load_own_review(session: Session, quiz: QuizRow) -> ReviewedAttempt:
         tuple(ScoredResponse(prompt, *results[prompt.item]) for prompt in prompts),
         next((row for row in submissions if row.attempt == content.attempt and not row.conflicting), None),
     )
+
+
+async def describe_held_answers(session: Session, quiz: QuizRow) -> str:
+    """Tell a student that their results will get the correct answers later, or return ""."""
+    is_held = quiz.settings.show_answers and (await load_release_state(session, quiz)).holds_answers
+    return _("The correct answers appear when the quiz ends.") if is_held else ""
 
 
 def _script_responses(

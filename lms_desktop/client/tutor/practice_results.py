@@ -12,15 +12,10 @@ from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
-from lms_desktop.assessment.attempt_scores import ResponseMark, score_response
-from lms_desktop.assessment.prompts import Response
-from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError
-from lms_desktop.client.quizzes.attempt import QuizAttempt
 from lms_desktop.client.records import decrypt_records, save_record
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.tutor import practice_copies
-from lms_desktop.client.tutor.mastery import question_skills
 from lms_desktop.school import limits
 from lms_desktop.school.quizzes.practice_results import PADDED_RESULTS_BYTES, PracticeResult, PracticeResults
 from lms_desktop.school.records import list_records
@@ -52,6 +47,14 @@ class PracticeHistory:
     results: list[PracticeResult] = field(default_factory=list)
     unreadable: int = 0
 
+    def first_tries(self, quiz: int) -> dict[int, PracticeResult]:
+        """Return the earliest result of each question of a quiz that was tried, by `ItemPrompt.item`."""
+        own = (result for result in self.results if result.quiz == quiz)
+        first: dict[int, PracticeResult] = {}
+        for result in sorted(own, key=lambda result: (result.time, result.is_correct)):
+            first.setdefault(result.item, result)
+        return first
+
 
 def keeps_results(session: Session) -> bool:
     """Return whether the user's practice is recorded. Only that of students is."""
@@ -73,39 +76,6 @@ def note_result(session: Session, course: int, results: Iterable[PracticeResult]
         unsent = _UnsentResults(course, tuple(results))
         session.local_autosaves.save_soon(_PREFIX + token, unsent)
         practice_copies.keep_copy_soon(session, course, pack_results(unsent.results), token)
-
-
-class AttemptResults:
-    """Notes the first try at each question of a practice quiz that is taken as an attempt."""
-
-    def __init__(self, session: Session, attempt: QuizAttempt) -> None:
-        self._session = session
-        self._attempt = attempt
-        self._tried: set[int] = set()
-
-    def note(self, response: Response) -> None:
-        """Record whether the first response to a question is correct. Call it on checking or submitting.
-
-        Responses that must be graded by hand are ignored.
-        """
-        attempt = self._attempt
-        key = attempt.question_set.answer_key
-        prompt = next((prompt for prompt in attempt.questions if prompt.item == response.item), None)
-        if key is None or prompt is None or response.item in self._tried:
-            return
-        self._tried.add(response.item)
-        item = key.items[response.item]
-        scored = score_response(item, prompt, response, ResponseMark())
-        if scored.is_manual:
-            return
-        quiz = attempt.quiz
-        is_correct = scored.result.review.credit == FULL_CREDIT
-        time_ms = attempt.clock.now_ms()
-        results = (
-            PracticeResult(skill, quiz.assignment, response.item, time_ms, is_correct, False)
-            for skill in question_skills(item, quiz.title)
-        )
-        note_result(self._session, quiz.course, results, secrets.token_hex(8))
 
 
 async def send_results(session: Session) -> None:

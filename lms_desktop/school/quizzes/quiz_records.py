@@ -1,6 +1,6 @@
 """The encrypted records that belong to a published quiz."""
 
-from typing import Annotated, Final
+from typing import Annotated, Final, Literal
 
 from msgspec import Meta
 
@@ -66,6 +66,35 @@ class ExamKey(RecordContent):
     )
 
     key: Hash
+
+
+class QuizReleaseState(RecordContent):
+    """How the results of a graded quiz on computers reach its students. Every staff member's app follows it.
+
+    Attributes:
+        is_automatic: A score is released as soon as its attempt is fully marked.
+        answers: While they are "held", results are stored without the answer key, so that a release cannot
+            disclose it. They are "shown" once that has ended. See `client.grading.quizzes.quiz_end`.
+    """
+
+    TYPE = "quiz-release-state"
+    EDITABLE = False
+    POLICY = RecordPolicy(
+        label=N_("Release of quiz scores"),
+        changes=Changes.QUIZZES,
+        writers=Writers.GRADERS,
+        readers=Readers.EVERYONE,
+        versions=1,
+        audited=False,
+        since=3,
+    )
+
+    is_automatic: bool = False
+    answers: Literal["never held", "held", "shown"] = "never held"
+
+    @property
+    def holds_answers(self) -> bool:
+        return self.answers == "held"
 
 
 ExtraPercent = Annotated[int, Meta(ge=0, le=MAX_EXTRA_PERCENT)]

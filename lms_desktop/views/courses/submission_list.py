@@ -480,11 +480,10 @@ class SubmissionListPage(StudentListPage):
         self.filter.setCurrentIndex(len(filters) - 1)
         self._staff_actions = (extend, exempt)
         self.submission_list: SubmissionList | None = None
-        self.table.row_activated.connect(
-            lambda status: self.context.navigate(
-                Route("grading", self.route.key, self.route.title, status.student)
-            )
-        )
+        self.table.row_activated.connect(self._open_student)
+
+    def _open_student(self, status: SubmissionStatusRow) -> None:
+        self.context.navigate(Route("grading", self.route.key, self.route.title, status.student))
 
     def _build_columns(self, context: PageContext) -> list[Column[SubmissionStatusRow]]:
         zone = context.zone

@@ -369,8 +369,10 @@ class QuizSettingsForm(SettingsFields):
     def _update_fields(self) -> None:
         for field in (self.limits, self.flags["exam_mode"], self.flags["practice"]):
             field.setHidden(self.is_on_paper)
+        is_practice = self.flags["practice"].isChecked()
+        for field in (self.limits, self.flags["show_answers"]):  # Practice has neither limits nor a release.
+            field.setEnabled(self.is_on_paper or not is_practice)
         if not self._is_published:
-            is_practice = self.flags["practice"].isChecked()
             self.flags["exam_mode"].setEnabled(not is_practice)
             if is_practice:
                 self.flags["exam_mode"].setChecked(False)
@@ -381,7 +383,8 @@ class QuizSettingsForm(SettingsFields):
         if self._is_published:
             running = _("Attempts in progress get a longer time limit, but never a shorter one.")
             fixed = _("To change the questions or a disabled setting, unpublish the quiz or duplicate it.")
-            return fixed if self.is_on_paper else f"{running} {fixed}", "accent"
+            has_attempts = not (self.is_on_paper or self.flags["practice"].isChecked())
+            return f"{running} {fixed}" if has_attempts else fixed, "accent"
         if self.is_on_paper and self._was_readable:
             return format_readable_warning(), "warning"
         if self.is_on_paper:

@@ -82,6 +82,7 @@ class CourseworkPage(Page):
         | Changes.GRADES
         | Changes.PEOPLE
         | Changes.COURSES
+        | Changes.TUTOR  # the results of practice
     )
     shortcut_help = ((N_("Ctrl+Enter"), N_("Save or publish")), *SubmissionListPage.shortcut_help)
 
@@ -435,7 +436,8 @@ class CourseworkPage(Page):
             self.submission_list.refresh()
 
     def on_changes(self, changes: ChangeSet) -> None:
-        super().on_changes(changes)
+        is_practice = self.work is not None and _is_practice(self.work)
+        super().on_changes(changes if is_practice else changes.select(~Changes.TUTOR))
         for tab in (self.submission_list, self.discussion):
             if tab is not None:
                 tab.on_changes(changes)

@@ -1,20 +1,27 @@
 """The live monitor of a quiz: each student's progress, and actions such as adding time."""
 
+import asyncio
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
-from PySide6.QtGui import QResizeEvent
-
+from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook.changes import set_submitted
 from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
+from lms_desktop.client.overview.class_answers import (
+    AnswerSummary,
+    ClassAnswers,
+    summarise_first_tries,
+)
 from lms_desktop.client.quizzes import proctoring
 from lms_desktop.client.quizzes.collecting import collect_attempts, load_attempt_histories
 from lms_desktop.client.quizzes.proctoring import LiveAttempt
 from lms_desktop.client.quizzes.timing import load_extra_time
+from lms_desktop.client.tutor.first_tries import FirstTries
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.work_kinds import WorkKind
 from lms_desktop.school.deadlines import has_passed
@@ -23,7 +30,7 @@ from lms_desktop.school.machines.machines import list_machine_identities
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from lms_desktop.views.courses.submission_list import SubmissionListPage
 from lms_desktop.views.grade_changes.preview import confirm_edits
-from lms_desktop.views.quizzes.monitor.class_progress import ClassProgress, score_histogram
+from lms_desktop.views.quizzes.monitor.answer_tiles import AnswerTiles
 from lms_desktop.views.quizzes.monitor.dialogs import (
     AddTimeDialog,
     ExtraTimeDialog,
@@ -34,18 +41,20 @@ from lms_desktop.views.quizzes.monitor.dialogs import (
 )
 from lms_desktop.views.quizzes.monitor.students import MonitorRow, format_duration
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.student_links import open_student
 from lms_desktop.views.widgets.common import (
     Banner,
+    ElidedLabel,
     add_to_layout,
     button,
     hbox,
     label,
+    relabel,
     reserve_space,
 )
+from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.lists import fold_into_menu
 from lms_desktop.views.widgets.tables import Column
-
-MIN_HEIGHT_WITH_CHARTS = 420  # pixels; below this, the list needs all the room
 
 
 class StudentMonitor(SubmissionListPage):
@@ -62,6 +71,8 @@ class StudentMonitor(SubmissionListPage):
         self._page = page
         self._results: QuizResults
         self._totals: Mapping[int, int | None] = {}
+        self._tries: FirstTries | None = None
+        self._answers: ClassAnswers
         self._extra: dict[int, int] = {}
         self.rows: dict[int, MonitorRow] = {}
         self.summary.hide()  # The page's heading has the counts.
@@ -89,22 +100,38 @@ class StudentMonitor(SubmissionListPage):
         for action in (self._collect, self._end, self._add, self._reopen, self._set_extra, self._start):
             self.toolbar.addWidget(action)
             action.hide()  # Which of them apply is not known until the quiz has loaded.
+        self._switch = button("", "monitor.view", on_click=lambda: self._show_tiles(self.tiles.isHidden()))
+        self.toolbar.addWidget(self._switch)
         self.toolbar.addWidget(more)
-        self._charts = ClassProgress()
-        self.column.insertWidget(0, self._charts)
-        add_to_layout(
-            self.column, (self._lost, self._offline, hbox(self._hint, reserve_space(self._clear), stretch=0))
-        )
+        self.tiles = AnswerTiles(self.table, lambda student: self.rows.get(student))
+        self.column.insertWidget(self.column.indexOf(self.table), self.tiles, 1)
+        self._selected = ElidedLabel("", "muted")
+        self._statuses = ElidedLabel("", "muted")
+        details = hbox(self._selected, self._statuses, gap=16, stretch=0)
+        footer = hbox(self._hint, reserve_space(self._clear), stretch=0)
+        add_to_layout(self.column, (details, self._lost, self._offline, footer))
+        self.column.setSpacing(6)
         self._clear.hide()
+        self._show_tiles(True)
 
-    def resizeEvent(self, event: QResizeEvent) -> None:
-        super().resizeEvent(event)
-        self._charts.setVisible(self.height() >= MIN_HEIGHT_WITH_CHARTS)
+    def _show_tiles(self, is_tiled: bool) -> None:
+        self.tiles.setVisible(is_tiled)
+        self.table.setVisible(not is_tiled)
+        relabel(self._switch, _("Show list") if is_tiled else _("Show tiles"))
+
+    def _describe(self, status: SubmissionStatusRow, separator: str) -> str:
+        row = self.rows.get(status.student)
+        return replace(row, notes=self._format_note(status)).describe(separator) if row else status.name
 
     def _build_columns(self, context: PageContext) -> list[Column[SubmissionStatusRow]]:
         name, _username, status, submitted, _due, details = super()._build_columns(context)
         return [
-            replace(name, width=190),
+            replace(
+                name,
+                width=190,
+                tip=lambda status: self._describe(status, "\n"),
+                spoken=lambda status: self._describe(status, ". "),
+            ),
             status,
             self._live_column(_("Computer"), lambda row: row.computer, 95),
             self._live_column(_("Answered"), lambda row: row.progress, 90, lambda row: row.answered),
@@ -146,6 +173,12 @@ class StudentMonitor(SubmissionListPage):
 
         return Column(title, cell_text, width, right=True, key=sort_key)
 
+    def _open_student(self, status: SubmissionStatusRow) -> None:
+        if self._tries is not None and status.submission is None:  # Practice leaves nothing to grade.
+            open_student(self.context, status.student, status.name)
+        else:
+            super()._open_student(status)
+
     def _get_badge(self, status: SubmissionStatusRow) -> tuple[str, str]:
         row = self.rows.get(status.student)
         return row.status if row else super()._get_badge(status)
@@ -167,18 +200,48 @@ class StudentMonitor(SubmissionListPage):
             if column.right or column.title == _("Computer"):
                 self.table.setColumnHidden(number, not any(map(column.text, self.statuses)))
         self._update_actions()
+        if self.rows:
+            self.tiles.redraw()
+            self._count_statuses()
 
-    async def show_results(self, results: QuizResults, totals: Mapping[int, int | None]) -> None:
-        """Show new results. `totals` has each student's points, or None if answers await grading."""
+    def _count_statuses(self) -> None:
+        counts = Counter(self._get_badge(status)[0] for status in self.table.rows.rows)
+        parts = (_("{label}: {value}").format(label=text, value=counts[text]) for text in sorted(counts))
+        self._statuses.set_full_text("  ·  ".join(parts))
+
+    async def show_results(
+        self, results: QuizResults, totals: Mapping[int, int | None], tries: FirstTries | None
+    ) -> None:
+        """Show new results.
+
+        Args:
+            totals: Each student's points, or None if answers await grading.
+            tries: What to show instead of attempts, if it is a practice quiz.
+        """
         self._results = results
         self._totals = totals
+        self._tries = tries
+        self._answers = ClassAnswers(results)
+        if tries is not None:
+            self._use_practice_wording(tries)
         self._extra = await load_extra_time(self._page.session, results.quiz.course)
-        self._charts.show_scores(score_histogram(results, totals))
         hints = [_("Actions apply to the selected students, or to everyone listed if nobody is selected.")]
         if results.quiz.settings.exam_mode:
             hints.append(_("Exam mode cannot block other programs, other devices or a modified app."))
+        if tries is not None:
+            hints = [_("First tries arrive when a student finishes or leaves the practice.")]
         self._hint.setText(" ".join(hints))
         await self.poll()
+
+    def _use_practice_wording(self, tries: FirstTries) -> None:
+        """Filter by who has practised, because nothing is submitted."""
+        self.filter.setItemText(0, _("Not started"))
+        self.filter.setItemText(1, _("Practised"))
+        self._filters = (
+            lambda status: status.student not in tries.by_student,
+            lambda status: status.student in tries.by_student,
+            *self._filters[2:],
+        )
 
     async def poll(self) -> None:
         """Update each student's live status, and submit overdue attempts on their behalf.
@@ -194,9 +257,15 @@ class StudentMonitor(SubmissionListPage):
         machines = tuple({live.presence.machine for live in attempts.values() if live.presence} - {0})
         names = {row.machine: row.name for row in await session.query(list_machine_identities, machines)}
         has_quorum = (await session.status()).quorum
-        rows = [self._row(row, attempts.get(row.student), names) for row in self._results.grading_list.rows]
+        if self._tries is None:
+            answers = await asyncio.to_thread(self._answers.summarise, attempts)
+        else:
+            answers = summarise_first_tries(self._tries, self._results)
+        rows = [
+            self._row(row, attempts.get(row.student), names, answers.get(row.student, ()))
+            for row in self._results.grading_list.rows
+        ]
         self.rows = {row.grading.student: row for row in rows}
-        self._charts.show_students(rows)
         self.apply_filter()
         offline = _(
             "Not enough computers are online. Students who have started can continue; your actions wait."
@@ -210,7 +279,13 @@ class StudentMonitor(SubmissionListPage):
         if overdue and has_quorum and not tasks.is_running("collect"):
             tasks.start(self._collect_answers(overdue), key="collect")
 
-    def _row(self, row: GradingRow, live: LiveAttempt | None, names: Mapping[int, str]) -> MonitorRow:
+    def _row(
+        self,
+        row: GradingRow,
+        live: LiveAttempt | None,
+        names: Mapping[int, str],
+        answers: tuple[AnswerSummary, ...],
+    ) -> MonitorRow:
         quiz = self._results.quiz
         histories = self._results.histories.get(row.student, [])
         presence = live.presence if live else None
@@ -231,15 +306,23 @@ class StudentMonitor(SubmissionListPage):
             (any(history.error for history in histories), _("Answers cannot be opened")),
             (any(len(history.versions) > 1 for history in histories), _("Several versions")),
             (any(version.is_late for version in versions), _("Late answers")),
+            (self._tries and row.student in self._tries.unreadable, _("Some results cannot be opened")),
             (is_start_missing, _("Start lost in a system recovery")),
             (lost, _("{n} min lost").format(n=lost)),
             (exits, ngettext("Left the window {n} time", "Left the window {n} times", exits).format(n=exits)),
             (extra, _("{percent}% extra time").format(percent=extra)),
         )
-        points = ""
+        points = score = ""
         if row.student in self._totals:
             total = self._totals[row.student]
             points = _("To grade") if total is None else format_points(total)
+            score = points if total is None else f"{points} / {format_points(row.points)}"
+        practice_status = None
+        if self._tries is not None and (tried := self._tries.by_student.get(row.student)):
+            tally = self._tries.tally(row.student)
+            points = score = f"{tally.correct} / {tally.total}" if tally.total else ""
+            is_complete = len(tried) >= self._tries.round_length
+            practice_status = (_("Practised"), "success") if is_complete else (_("Started"), "accent")
         return MonitorRow(
             row,
             live,
@@ -247,6 +330,9 @@ class StudentMonitor(SubmissionListPage):
             names.get(presence.machine, "") if presence else "",
             points,
             " · ".join(text for applies, text in notes if applies),
+            answers,
+            score,
+            practice_status,
         )
 
     def _scope(self) -> Sequence[MonitorRow]:
@@ -270,6 +356,10 @@ class StudentMonitor(SubmissionListPage):
         settings = self._results.quiz.settings
         is_instructor = self._results.grading_list.course.is_staff
         selected = self.table.selected_rows()
+        legend = _(
+            "✓ correct    ✗ incorrect, or the letter that was chosen    ½ partly correct    • not marked"
+        )
+        self._selected.set_full_text(self._describe(selected[0], "  ·  ") if len(selected) == 1 else legend)
         is_timed = any(row.remaining_ms is not None for row in self.rows.values())
         can_end = any(map(self._can_end, self.rows.values()))
         is_running = settings.exam_mode or any(row.is_open for row in self.rows.values())
@@ -280,7 +370,11 @@ class StudentMonitor(SubmissionListPage):
                 is_timed or (settings.minutes and is_running),
                 self._targets(lambda row: row.is_running),
             ),
-            (self._set_extra, settings.minutes and is_instructor, selected and self._scope()),
+            (
+                self._set_extra,
+                settings.minutes and is_instructor and not settings.practice,
+                selected and self._scope(),
+            ),
             (self._collect, is_running, self._targets(lambda row: row.is_disconnected)),
             (self._end, is_running or can_end, self._targets(self._can_end)),
             (self._reopen, not settings.practice, self._targets(lambda row: row.is_submitted)),
@@ -327,13 +421,36 @@ class StudentMonitor(SubmissionListPage):
         dialog = StudentActionDialog(page, "end_exam", _("End now"), text, self._targets(self._can_end))
 
         async def end() -> None:
-            await self._confirm_submission(dialog)
+            await self._confirm_submission(dialog, dialog.students)
             await send(page, proctoring.end_sitting(page.session, quiz, dialog.students))
 
         dialog.on_submit = end
         dialog.open()
 
-    async def _confirm_submission(self, dialog: StudentActionDialog) -> None:
+    def ask_end_quiz(self) -> None:
+        """Offer to close the quiz and end every attempt, after which the correct answers are shown."""
+        page = self._page
+        quiz = self._results.quiz
+        students = [row.grading.student for row in self.rows.values() if self._can_end(row)]
+        text = _(
+            "Attempts in progress are submitted as they are, and the quiz closes. Students then see the "
+            "correct answers with their results. If anyone has an extension, the answers stay hidden until "
+            "it ends or they have taken the quiz."
+        )
+        title = _("End quiz")
+        dialog = Dialog(page, "end_quiz", title, title, page.messages, risk="visible")
+        dialog.add(label(text, wrap=True))
+
+        async def end() -> None:
+            await self._confirm_submission(dialog, students)
+            await send(page, close_assignment(page.session, assignment=quiz.assignment))
+            if working := [row.grading.student for row in self.rows.values() if self._can_end(row)]:
+                await send(page, proctoring.end_sitting(page.session, quiz, working))
+
+        dialog.on_submit = end
+        dialog.open()
+
+    async def _confirm_submission(self, dialog: Dialog, students: Sequence[int]) -> None:
         """Preview how course totals change when staff submit attempts that are past the due date.
 
         Until it is submitted, such an attempt may count as missing work.
@@ -344,8 +461,8 @@ class StudentMonitor(SubmissionListPage):
             for row in self.rows.values()
             if row.live and row.is_open and has_passed(row.grading.due, row.live.now)
         }
-        if students := overdue.intersection(dialog.students):
-            edit = set_submitted(quiz.assignment, students, True)
+        if affected := overdue.intersection(students):
+            edit = set_submitted(quiz.assignment, affected, True)
             await confirm_edits(dialog, self._page.context, quiz.course, edit)
 
     def _ask_reopen(self) -> None:
@@ -368,7 +485,7 @@ class StudentMonitor(SubmissionListPage):
         dialog = StudentActionDialog(self._page, "collect", _("Collect answers"), text, students)
 
         async def collect() -> None:
-            await self._confirm_submission(dialog)
+            await self._confirm_submission(dialog, dialog.students)
             await self._collect_answers(students)
 
         dialog.on_submit = collect

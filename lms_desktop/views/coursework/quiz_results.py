@@ -7,17 +7,22 @@ from statistics import fmean, median
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QPushButton
 
+from lms_desktop.client.errors import ClientError
 from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
 from lms_desktop.client.grading.quizzes.script_questions import count_progress
+from lms_desktop.client.grading.release.automatic_release import set_automatic_release
 from lms_desktop.client.grading.release.grade_release import preview_release
+from lms_desktop.client.quizzes.publishing import load_quiz
+from lms_desktop.client.tutor.first_tries import FirstTries, load_first_tries
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.courses.work_kinds import WorkKind
+from lms_desktop.school.quizzes.quiz_records import QuizReleaseState
 from lms_desktop.views.coursework.quiz_monitor import StudentMonitor
 from lms_desktop.views.grade_changes.preview import GradeChangesDialog
 from lms_desktop.views.grade_changes.release_dialogs import ReleaseDialog
-from lms_desktop.views.quizzes.monitor.class_progress import score_histogram
+from lms_desktop.views.quizzes.monitor.dialogs import report_waiting
 from lms_desktop.views.quizzes.monitor.paper_progress import (
     ScriptQueueButtons,
     describe_unclear,
@@ -27,10 +32,11 @@ from lms_desktop.views.quizzes.monitor.paper_progress import (
 from lms_desktop.views.quizzes.monitor.published_questions import PublishedQuestionsTab
 from lms_desktop.views.quizzes.monitor.questions import ItemAnalysisTab
 from lms_desktop.views.quizzes.monitor.quiz_answers import BackgroundScoring
-from lms_desktop.views.quizzes.monitor.students import POLL_MS
+from lms_desktop.views.quizzes.monitor.students import LIVE_POLL_MS, POLL_MS
 from lms_desktop.views.screen.page import Page
-from lms_desktop.views.widgets.bar_chart import BarChart
+from lms_desktop.views.widgets.bar_chart import BarChart, percent_histogram
 from lms_desktop.views.widgets.common import Banner, Card, button, hbox, label, wrap_layout
+from lms_desktop.views.widgets.dialogs import check_box
 
 CHART_HEIGHT = 110  # pixels, which leaves most of the tab to the questions
 
@@ -47,9 +53,24 @@ class QuizResultTabs:
         self._assignment = assignment
         self.session = page.session
         self.tasks = page.tasks
-        self._scoring = BackgroundScoring(page, assignment)
+        self._scoring = BackgroundScoring(page, assignment, releases=True)
         self.counts = label("", "muted", wrap=True)
-        self.status = wrap_layout(hbox(self.counts, self._scoring.progress, stretch=0))
+        self._automatic = check_box("monitor.automatic", _("Release scores as they arrive"))
+        self._automatic.setToolTip(
+            _("While this page is open, each student gets their score as soon as it is fully marked.")
+        )
+        self._automatic.clicked.connect(
+            lambda is_on: self.tasks.start(self._set_automatic(is_on), key="automatic")
+        )
+        self._waiting_choice: bool | None = None
+        self._end = button(_("End quiz and show answers ..."), "monitor.end_quiz", kind="link")
+        if students is not None:
+            self._end.clicked.connect(students.ask_end_quiz)
+        self.status = wrap_layout(
+            hbox(self.counts, self._scoring.progress, self._end, self._automatic, gap=12, stretch=0)
+        )
+        self._end.hide()
+        self._automatic.hide()
         self._queues = ScriptQueueButtons(page, "monitor", assignment) if kind.has_scripts else None
         if self._queues is not None:
             self.status.layout().addWidget(self._queues)
@@ -69,7 +90,8 @@ class QuizResultTabs:
         self._summary = label("", "muted", wrap=True)
         self._scores = BarChart("monitor.scores", _("Scores (%)"))
         self._scores.setFixedHeight(CHART_HEIGHT)
-        heading = hbox(label(_("Scores (%)"), "strong"), self._summary, gap=12, stretch=1)
+        self._scores_title = label(_("Scores (%)"), "strong")
+        heading = hbox(self._scores_title, self._summary, gap=12, stretch=1)
         scores = Card(heading, self._scores, gap=4, padding=12)
         self.students = students
         self.published = PublishedQuestionsTab()
@@ -89,18 +111,63 @@ class QuizResultTabs:
 
     async def load(self) -> None:
         results = await self._scoring.scorer.load()
-        totals = await asyncio.to_thread(_totals, results)
-        await self._show_counts(results, totals)
-        self._show_summary(results, totals)
-        self._show_kept(await asyncio.to_thread(results.count_outdated))
-        self.questions.show_results(results, await asyncio.to_thread(results.analyse))
+        tries = None
+        totals: Mapping[int, int | None] = {}
+        if results.quiz.settings.practice:
+            tries = await load_first_tries(self.session, results)
+            self._show_first_tries(results, tries)
+        else:
+            totals = await asyncio.to_thread(_totals, results)
+            await self._show_counts(results, totals)
+            self._show_summary(results, totals)
+            self._show_release_state(results)
+            self._show_kept(await asyncio.to_thread(results.count_outdated))
+        self.questions.show_results(results, await asyncio.to_thread((tries or results).analyse))
         self.published.show_results(results)
         self.unscored.set_message(describe_unscored(results), "warning")
         if self.students is not None:
-            await self.students.show_results(results, totals)
+            await self.students.show_results(results, totals, tries)
             if not self._timer.isActive():
                 self._timer.start()
         self._scoring.request()
+
+    def _show_release_state(self, results: QuizResults) -> None:
+        course = results.grading_list.course
+        is_active = not (course.archived or results.grading_list.row.archived)
+        can_choose = self.students is not None and course.is_staff and is_active
+        self._automatic.setVisible(can_choose and self.session.supports(QuizReleaseState))
+        if self._waiting_choice == results.release.is_automatic:
+            self._waiting_choice = None
+        if self._waiting_choice is None:
+            self._automatic.setChecked(results.release.is_automatic)
+        hides_answers = results.release.holds_answers and results.quiz.settings.show_answers
+        self._end.setVisible(can_choose and hides_answers)
+
+    async def _set_automatic(self, is_on: bool) -> None:
+        self._waiting_choice = is_on  # Until it has committed, a reload must not untick the box.
+        try:
+            quiz = await load_quiz(self.session, self._assignment)
+            sent = await set_automatic_release(self.session, quiz, is_on=is_on)
+        except ClientError:
+            self._waiting_choice = None
+            self._automatic.setChecked(not is_on)
+            raise
+        if sent.is_pending:
+            report_waiting(self._page)
+
+    def _show_first_tries(self, results: QuizResults, tries: FirstTries) -> None:
+        count = sum(row.is_listed for row in results.grading_list.rows)
+        text = _("{practised} of {count} have practised")
+        self.counts.setText(text.format(practised=len(tries.by_student), count=count))
+        percents = tries.percents()
+        self._scores_title.setText(_("Right the first time (%)"))
+        self._scores.set_bars(percent_histogram(percents))
+        self._scores.setVisible(bool(percents))
+        summary = _("No first try has been marked yet.")
+        if percents:
+            text = _("Mean {mean}% and median {median}%")
+            summary = text.format(mean=round(fmean(percents)), median=round(median(percents)))
+        self._summary.setText(summary)
 
     async def _show_counts(self, results: QuizResults, totals: Mapping[int, int | None]) -> None:
         rows = results.grading_list.rows
@@ -113,8 +180,6 @@ class QuizResultTabs:
         count = sum(row.is_listed for row in rows)
         if self._queues is None:
             text = _("{submitted} of {count} submitted  ·  {waiting} to grade  ·  {drafts} to release")
-            if results.quiz.settings.practice:
-                text = _("{submitted} of {count} submitted")
             waiting = sum(total is None for total in totals.values())
             self.counts.setText(
                 text.format(submitted=len(results.histories), count=count, waiting=waiting, drafts=drafts)
@@ -135,7 +200,7 @@ class QuizResultTabs:
     def _show_summary(self, results: QuizResults, totals: Mapping[int, int | None]) -> None:
         points = [total for total in totals.values() if total is not None]
         possible = results.grading_list.row.content.points or results.key.points
-        self._scores.set_bars(score_histogram(results, totals))
+        self._scores.set_bars(percent_histogram(100 * total / max(possible, 1) for total in points))
         self._scores.setVisible(bool(points))
         nothing_graded = N_("No attempt is fully graded yet.")
         if results.quiz.kind.has_scripts:
@@ -176,7 +241,12 @@ class QuizResultTabs:
 
     def _poll(self) -> None:
         if self.students is not None and not self.tasks.is_running("poll"):
-            self._polling = self.tasks.start(self.students.poll(), key="poll")
+            self._polling = self.tasks.start(self._poll_students(self.students), key="poll")
+
+    async def _poll_students(self, students: StudentMonitor) -> None:
+        await students.poll()
+        is_live = any(row.is_running and not row.is_disconnected for row in students.rows.values())
+        self._timer.start(LIVE_POLL_MS if is_live else POLL_MS)
 
     async def _prepare_release(self) -> None:
         await self._scoring.finish()
@@ -195,13 +265,8 @@ class QuizResultTabs:
 
 
 def _totals(results: QuizResults) -> dict[int, int | None]:
-    """Return each student's points by ID, including any adjustment by a grader.
-
-    For a practice quiz only the scored answers are added up, because nobody grades its essays.
-    """
+    """Return each student's points by ID, including any adjustment by a grader."""
     counted = results.all_counted()
-    if results.quiz.settings.practice:
-        return {student: attempt.graded_total for student, attempt in counted.items()}
     grades = {
         row.student: row.saved_grade.points
         for row in results.grading_list.rows

@@ -369,6 +369,8 @@ def script_update_banner(student: GradingRow) -> Banner:
 
 
 def _answer_key_banner(preview: ReleasePreview) -> Banner:
+    if preview.holds_answers:
+        return Banner(_("Students see their points now, and the correct answers when the quiz ends."))
     text = _("Results include the correct answers, and some students still have attempts left.")
     if any(line.row.kind.has_scripts for line in preview.lines):
         text = _(

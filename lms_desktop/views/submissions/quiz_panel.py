@@ -13,8 +13,10 @@ from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.quizzes.submitting import list_queued_attempts
 from lms_desktop.client.quizzes.timing import load_extra_time
 from lms_desktop.client.records import load_records
+from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.due_dates import StudentDeadline, explain_no_work
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
+from lms_desktop.client.tutor.practice_results import load_own_history
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.quizzes.quiz_records import QuizReview
@@ -171,7 +173,9 @@ class QuizPanel(Card):
         conditions = _conditions(settings, attempts.used, attempts.allowed, extra)
         if not quiz.kind.has_attempts:
             conditions = [("file", explain_no_work(quiz.kind))]
-        elif attempts.is_finished and not settings.practice:
+        elif settings.practice:
+            conditions = await _practice_conditions(session, quiz)
+        elif attempts.is_finished:
             conditions = []
         is_scored = not settings.practice and details.row.content.grading is not GradingType.UNGRADED
         is_submitted = details.current_version is not None and not attempts.can_continue
@@ -187,6 +191,10 @@ class QuizPanel(Card):
         self._route = Route("attempt", attempts.quiz.assignment, deadline.status.course_title, number)
         if not attempts.quiz.kind.has_attempts:
             self._notice.set_message("")
+            self._start.hide()
+            return
+        if attempts.settings.practice and not attempts.is_open:  # Only earlier releases started attempts.
+            self._notice.set_message(_describe_closed_practice(deadline))
             self._start.hide()
             return
         obstacle = attempts.describe_obstacle(deadline)
@@ -239,6 +247,29 @@ def _heading(settings: QuizSettings) -> str:
     return _("Practice quiz") if settings.practice else _("Quiz")
 
 
+def _describe_closed_practice(deadline: StudentDeadline) -> str:
+    if deadline.is_upcoming:
+        return deadline.opening_text()
+    return "" if deadline.accepts_submissions else _("This quiz is closed.")
+
+
+async def _practice_conditions(session: Session, quiz: QuizRow) -> list[tuple[str, str]]:
+    conditions = [
+        ("tutor", _("Each answer is checked at once. A question that you miss comes back.")),
+        ("people", _("Your instructors can see which questions you got right the first time.")),
+    ]
+    tries = (await load_own_history(session, quiz.course)).first_tries(quiz.assignment)
+    marked = [
+        result.is_correct
+        for item, result in tries.items()
+        if not (result.is_self_marked or item in quiz.withdrawn)
+    ]
+    if marked:
+        text = _("Right the first time: {count} of {total}").format(count=sum(marked), total=len(marked))
+        conditions.append(("check-circle", text))
+    return conditions
+
+
 def _dates_notice(deadline: StudentDeadline, settings: QuizSettings) -> str:
     """Say that an attempt started now would be late, or by when it must be started."""
     if deadline.is_overdue and not (settings.practice or deadline.status.exempt):
@@ -258,9 +289,6 @@ def _conditions(settings: QuizSettings, used: int, allowed: int, extra_percent: 
         ("history", _("Attempts used: {used} of {allowed}").format(used=used, allowed=allowed)),
         ("shield", _("Answers are saved as you work. If this computer fails, continue on another.")),
     ]
-    if settings.practice:
-        text = _("Practice gives hints and repeats what you miss. An attempt is handed in, and has no hints.")
-        conditions.insert(0, ("tutor", text))
     if settings.exam_mode:
         text = _(
             "The exam fills the screen, and turns off the tutor and course materials until you submit. Your "

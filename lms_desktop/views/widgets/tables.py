@@ -122,6 +122,7 @@ class Column(Generic[Row]):
         link: Only one column of a table can have one.
         minor: Hidden if the table would otherwise scroll sideways, starting with the last such column.
             The tooltip of the row's first cell then has its text.
+        spoken: Returns what a screen reader says instead of `text`.
     """
 
     title: str
@@ -137,6 +138,7 @@ class Column(Generic[Row]):
     link: CellLink[Row] | None = None
     check: CellCheck[Row] | None = None
     minor: bool = False
+    spoken: Callable[[Row], str] | None = None
 
 
 class RowsModel(QAbstractTableModel, Generic[Row]):
@@ -226,7 +228,8 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
             return None
         row, column = self._rows[index.row()], self.columns[index.column()]
         if role in (Qt.ItemDataRole.DisplayRole, Qt.ItemDataRole.AccessibleTextRole):
-            return column.text(row)
+            spoken = column.spoken if role == Qt.ItemDataRole.AccessibleTextRole else None
+            return (spoken or column.text)(row)
         if role == TONE_ROLE and column.tone is not None:
             return column.tone(row)
         if role == Qt.ItemDataRole.ToolTipRole:

@@ -172,8 +172,6 @@ async def take_quiz(mia: BlindStudent) -> None:
     await mia.move_to("radio button")
     await mia.move_to("minus 5", "Down")
     await mia.press("space")
-    await mia.choose("Check answer")
-    await mia.hear("Correct")
     await mia.choose("Next")
     await mia.hear("Work out 7 squared")
     await mia.move_to("Your answer")
@@ -188,7 +186,7 @@ async def take_quiz(mia: BlindStudent) -> None:
     await mia.choose("Submit quiz")
     await mia.hear("You cannot change your answers")
     await mia.close_dialog()
-    await mia.hear("You scored 3 of 3")
+    await mia.hear("Your answers have been received")
 
 
 async def open_by_search(mia: BlindStudent, title: str) -> None:
@@ -269,7 +267,7 @@ async def prepare(school: DemoSchool) -> tuple[str, Session, int]:
     [mia] = [row.person for row in await omar.query(list_people) if row.username == "mia"]
     await courses.enrol(omar, course=course, students=(mia,))
     await seed_light_week(omar, course, due_in_days(4, "17:00"))
-    await open_exam(omar, course, key=build_key(QUESTIONS, QuizSettings(practice=True)))
+    await open_exam(omar, course, key=build_key(QUESTIONS, QuizSettings()))
     content = Assignment("Animals", "Work alone.", None, due_in_days(2, "17:00"), omar.zone, 0)
     quiz_id = await publish_quiz(omar, course, content, build_key(TIMED_QUESTIONS, QuizSettings(minutes=5)))
     homework = Assignment("Fieldwork", "Count the birds.", None, due_in_days(3, "17:00"), omar.zone, 1000)

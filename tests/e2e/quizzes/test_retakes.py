@@ -7,7 +7,6 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
-from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy, course
@@ -20,7 +19,7 @@ from lms_desktop.client.grading.release.resubmission import return_for_resubmiss
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import proctoring
-from lms_desktop.client.quizzes.attempt import QuizAttempt, resume_attempt, start_attempt
+from lms_desktop.client.quizzes.attempt import resume_attempt, start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.quizzes.publishing import edit_quiz_settings, load_quiz
@@ -38,18 +37,10 @@ from tests.e2e.lab import DAY_MS, Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
 from tests.support.polling import eventually
-from tests.support.quizzes.exams import EXAM, open_exam
+from tests.support.quizzes.exams import EXAM, open_exam, take
 from tests.support.quizzes.quiz_items import ITEMS, sample_quiz
 from tests.support.recovery.backups import back_up, restore_school
 from tests.support.recovery.orphans import abandoned_history, session_at
-
-
-async def take(student: Session, quiz: QuizRow, *values: str) -> QuizAttempt:
-    attempt = await start_attempt(student, quiz.assignment)
-    for prompt, value in zip(attempt.prompts, values, strict=False):
-        attempt.answer(Response(prompt.item, (value,)))
-    await student.wait_for_outcome(await attempt.submit(), "")
-    return attempt
 
 
 async def scored_row(room: Classroom, quiz: QuizRow) -> GradingRow:
@@ -82,6 +73,7 @@ async def test_returned_quiz_gives_one_attempt_and_hides_the_key_until_then(clas
     await take(student, quiz, "Lisbon")
     with pytest.raises(CommandRejectedError, match="no attempts left"):
         await take(student, quiz)
+    await close_assignment(classroom.instructor, assignment=quiz.assignment)  # A classmate has not taken it.
     row = await scored_row(classroom, quiz)
     assert [grade and grade.points for grade in (row.released_grade, row.saved_grade)] == [0, 200]
     await release_grades(staff, preview=await preview_release(staff, assignment=quiz.assignment))
@@ -222,7 +214,7 @@ async def test_release_to_one_student_keeps_the_answer_key_from_the_others(class
     quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
     await take(chosen, quiz, "Porto")
     await scored_row(classroom, quiz)
-    assert (await preview_release(staff, assignment=quiz.assignment)).shows_answers_early
+    assert (await preview_release(staff, assignment=quiz.assignment)).holds_answers
     await take(other, quiz, "Porto")
     await scored_row(classroom, quiz)
     preview = await preview_release(staff, assignment=quiz.assignment)

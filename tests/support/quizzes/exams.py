@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizKey, QuizSettings
-from lms_desktop.client.quizzes.attempt import QuizAttempt
+from lms_desktop.client.quizzes.attempt import QuizAttempt, start_attempt
 from lms_desktop.client.quizzes.proctoring import start_sitting
 from lms_desktop.client.quizzes.publishing import load_quiz, publish_quiz
 from lms_desktop.client.session import Session
@@ -42,6 +42,15 @@ async def open_exam(
     for link in {student.link for student in students}:
         await link.call(CatchUp())
     return quiz
+
+
+async def take(student: Session, quiz: QuizRow, *values: str) -> QuizAttempt:
+    """Start an attempt, give these answers to its first questions, and submit it."""
+    attempt = await start_attempt(student, quiz.assignment)
+    for prompt, value in zip(attempt.prompts, values, strict=False):
+        attempt.answer(Response(prompt.item, (value,)))
+    await student.wait_for_outcome(await attempt.submit(), "")
+    return attempt
 
 
 def write_essay(attempt: QuizAttempt, text: str) -> None:

@@ -60,6 +60,7 @@ from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.offline import returned_files
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.release.automatic_release import set_automatic_release
 from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.release.regrading import regrade
 from lms_desktop.client.grading.rubrics.rubrics import save_rubric
@@ -123,6 +124,7 @@ from lms_desktop.school.people.appearance import AppearanceSet
 from lms_desktop.school.people.recovery_kit import FIRST_KIT, KitConfirm, get_kit
 from lms_desktop.school.people.roster_checks import RosterCheck, list_unchecked_erasures
 from lms_desktop.school.quizzes.bank import QuizDraft, RevealedQuestions
+from lms_desktop.school.quizzes.quiz_records import QuizReleaseState
 from lms_desktop.school.record_history import ConflictClosed
 from lms_desktop.school.report_cards.card_style import CardScale, CardStyle
 from lms_desktop.school.report_cards.class_teachers import list_class_teachers
@@ -592,6 +594,8 @@ class Story:
         await proctoring.grant_attempt(staff, quiz, numbers[1])
         for withdrawn in (True, False):
             await proctoring.withdraw_question(staff, quiz, 0, withdrawn=withdrawn)
+        if staff.supports(QuizReleaseState):
+            await set_automatic_release(staff, quiz, is_on=True)
         scorer = QuizScorer(staff, exam)
         for scored in (await scorer.load()).all_counted().values():
             for response in scored.responses:

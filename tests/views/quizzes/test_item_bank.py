@@ -227,7 +227,7 @@ def test_a_quiz_is_built_previewed_and_published(omar: Actor, bank: ItemBank) ->
         load_staff_questions(bank.session, omar.run(load_quiz(bank.session, row.assignment)))
     ).answer_key
     assert (key.settings, key.points) == (QuizSettings(practice=True, minutes=20, shuffle_options=False), 300)
-    omar.find("submission_list.table")
+    omar.find("monitor.tiles")
     assert omar.page.assignment_id == row.assignment
 
 

@@ -128,7 +128,7 @@ def test_an_unmarked_answer_is_no_zero_in_the_students_results(omar: Actor, cour
     assert omar.run(preview_release(staff, assignment=quiz.assignment)).lines[0].reason == "answers to grade"
     confirm(omar, "release")
     mia.window.shell.navigate(Route("quiz_review", quiz.assignment))
-    mia.wait_for_text("Not marked")
+    mia.wait_for_text("This question is graded by an instructor")
     assert "of 4 points" not in mia.visible_text()
 
 

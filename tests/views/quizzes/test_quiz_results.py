@@ -80,13 +80,14 @@ def last_reason(omar: Actor, mia: Session, quiz: QuizRow) -> str:
 
 
 def column_texts(omar: Actor, title: str) -> list[str]:
-    model = omar.find("submission_list.table").rows
+    model = omar.page.results.students.table.rows
     (column,) = (column for column in model.columns if column.title == title)
     return [column.text(row) for row in model.rows]
 
 
 def test_one_list_serves_exemptions_and_the_exam_and_the_questions_stay(omar: Actor, mia: Session) -> None:
     publish(omar, "short_answer", "essay", settings=EXAM)
+    omar.press("monitor.view")
     omar.find("submission_list.table").select(mia.person.number)
     omar.choose_menu_item("monitor.more", "submission_list.exempt")
     omar.type("exemption_dialog.reason", "Away")
@@ -123,8 +124,7 @@ def test_exam_is_started_extended_ended_and_collected(omar: Actor, mia: Session)
     confirm(omar, "add_time")
     row = mias_row(omar)
     assert (row.status[0], row.computer, row.progress) == ("Left the window", "A", "1 / 2")
-    counts = {bar.label: bar.value for bar in omar.find("monitor.statuses").bars if bar.value}
-    assert counts == {"Left the window": 1, "Not admitted": 2}
+    assert "Left the window: 1  ·  Not admitted: 2" in omar.visible_text()
     assert row.live.deadline - row.live.row.started == 50 * 60_000
     omar.run(attempt.close())
     omar.press("monitor.end")
@@ -206,7 +206,7 @@ def test_essay_and_upload_are_graded_released_and_reviewed(
     omar.type("grading.mark.2.points", "1.5")
     omar.type("grading.mark.3.points", "1")
     omar.press("grading.release")
-    omar.wait_for_text("some students still have attempts left")
+    omar.wait_for_text("the correct answers when the quiz ends")
     with pytest.raises(InvalidInputError, match="not available yet"):
         omar.run(load_own_review(mia, quiz))
     confirm(omar, "release")
@@ -217,6 +217,8 @@ def test_essay_and_upload_are_graded_released_and_reviewed(
     assert "Rubric" not in student.visible_text()
     assert "No written feedback" not in student.visible_text()
     student.press("quiz.review")
+    student.find("quiz_review.explain.2").setFocus()
+    student.settle()
     for text in ("4.5 of 6 points", "Partly correct: 1.5 / 2", "Say more"):
         assert text in student.visible_text()
 
@@ -471,7 +473,7 @@ def test_practice_attempt_is_collected_by_hand_and_never_graded(omar: Actor, mia
     omar.press("monitor.collect")
     confirm(omar, "collect")
     row = mias_row(omar)
-    assert (row.points, row.grading.saved_grade) == ("2", None)
+    assert (row.points, row.grading.saved_grade) == ("1 / 1", None)
     staff = omar.window.session
     summaries = omar.run(staff.query(list_grading_summaries, staff.person.number))
     assert not any(summary.to_grade for summary in summaries if summary.assignment == quiz.assignment)

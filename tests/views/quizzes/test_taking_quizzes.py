@@ -15,6 +15,7 @@ from lms_desktop.client.autosaves.latest_values import ValueWriter, put_value
 from lms_desktop.client.courses.course import edit_assignment, get_assignment, list_courses
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.quizzes import proctoring
+from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.collecting import load_attempt_histories
 from lms_desktop.client.session import Session
 from lms_desktop.school.quizzes.quizzes import QuizRow
@@ -79,7 +80,6 @@ def test_exam_is_taken_by_keyboard_and_ends_with_a_receipt(mia: Actor) -> None:
     mia.press_keys("Ctrl+PgDown")
     assert mia.find("attempt.question.0").accessibleName() == "Question 1 of 2, flagged, answered"
     assert mia.find(answer_field(mia)).parentWidget().isAncestorOf(mia.window.focusWidget())
-    assert not mia.page.findChild(QPushButton, "attempt.check").isVisible()
     submit(mia)
     assert not mia.window.isFullScreen()
     mia.press("attempt.done")
@@ -186,18 +186,21 @@ def test_last_keystrokes_survive_locking(mia: Actor) -> None:
     assert mia.find(answer_field(mia)).text() == "Lisbon"
 
 
-def test_practice_quiz_gives_instant_feedback_and_fits_a_small_window(mia: Actor) -> None:
-    begin(mia, QuizSettings(practice=True))
+def test_an_open_attempt_at_a_practice_quiz_can_be_finished_in_a_small_window(mia: Actor) -> None:
+    student = mia.window.session
+    staff = mia.run(open_session(mia.school, "omar"))
+    key = sample_quiz("short_answer", "essay", settings=QuizSettings(practice=True))
+    quiz = mia.run(open_exam(staff, mia.run(list_courses(student))[0].course, key=key))
+    mia.window.shell.navigate(Route("assignment", quiz.assignment))
+    mia.find("quiz.practise")
+    mia.run(mia.run(start_attempt(student, quiz.assignment)).close())  # as 0.5.0 could
+    mia.press("quiz.start")
     mia.window.resize(683, 384)  # 1366 x 768 at 200%
     mia.type(answer_field(mia), "Lisbon")
-    mia.press("attempt.check")
-    mia.wait_for_text("Correct: 2 / 2")
+    mia.settle()
     assert mia.page.width() <= mia.window.width()
     submit(mia)
-    mia.wait_for_text("You scored 2 of 4")  # The blank essay earns nothing.
-    done = mia.find("attempt.done")
-    mia.wait_until(lambda: done.text() == "Review answers")
-    mia.press("attempt.done")
+    mia.press("attempt.review")
     mia.wait_for_text("Attempt 1: 2 of 4 points")
     mia.wait_for_text("Correct: 2 / 2")
 

@@ -17,7 +17,6 @@ from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import THREE_NODES
 from tests.node.launcher import node_command
-from tests.support.polling import eventually
 from tests.support.quizzes.practice import publish_practice, skill_question
 from tests.support.templates import Templates
 from tests.views.accessibility import find_accessibility_problems
@@ -106,29 +105,6 @@ def test_a_missed_skill_is_due_on_another_computer_days_later(
     ((student, state),) = tab.students.rows.rows
     assert (student.username, state.skill, state.is_recalled) == ("mia", "Fractions", True)
     assert find_accessibility_problems(omar.window) == []
-
-
-def test_an_attempt_at_a_practice_quiz_records_first_tries(
-    school: DemoSchool, quiz: tuple[int, int], open_app: OpenApp, run: Runner
-) -> None:
-    course, assignment = quiz
-    mia = open_app("A").sign_in("mia")
-    visit(mia, Route("attempt", assignment, "Warm-up", 1))
-    choose(mia, is_right=False)
-    mia.press("attempt.check")
-    choose(mia, is_right=True)
-    mia.press("attempt.next")
-    choose(mia, is_right=True)
-    mia.press("attempt.submit")
-    mia.press("submit_attempt.ok")
-    mia.wait_for_text("You scored 2 of 2")
-    omar = run(open_session(school, "omar"))
-
-    async def has_results() -> bool:
-        skills = (await load_class_skills(omar, course)).skills
-        return [(row.skill, row.checked.correct) for row in skills] == [("Fractions", 0), ("Powers", 1)]
-
-    run(eventually(has_results))
 
 
 def test_a_failed_save_is_reported_and_retried_and_practice_goes_on(

@@ -20,6 +20,7 @@ from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses import drafts, materials
+from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.courses.sources import Source, list_documents, open_document
 from lms_desktop.client.errors import InvalidFileError, NodeRequestError
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
@@ -101,6 +102,7 @@ class Biology:
         attempt = await start_attempt(self.student, quiz)
         attempt.answer(Response(0, ("1",)))
         await wait_for_submission(self.student, item=await attempt.submit(), until=ItemState.ACCEPTED)
+        await close_assignment(self.instructor, assignment=quiz)  # which shows the correct answers
         await QuizScorer(self.instructor, quiz).score()
         await release_grades(self.instructor, preview=await preview_release(self.instructor, assignment=quiz))
         return quiz

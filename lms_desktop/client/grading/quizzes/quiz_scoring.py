@@ -54,6 +54,7 @@ from lms_desktop.client.errors import (
 from lms_desktop.client.grading.grade_drafts import update_grade_drafts
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
 from lms_desktop.client.grading.quizzes.mark_versions import save_over
+from lms_desktop.client.grading.quizzes.quiz_end import update_answer_hold
 from lms_desktop.client.grading.quizzes.response_sources import (
     AttemptSource,
     QuizScripts,
@@ -75,14 +76,15 @@ from lms_desktop.client.grading.scripts.script_status import page_digest
 from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.quizzes.collecting import AttemptHistory, collect_attempts, load_attempt_histories
 from lms_desktop.client.quizzes.publishing import QuestionSet, load_quiz, load_staff_questions
+from lms_desktop.client.quizzes.release_state import load_release_state
 from lms_desktop.client.quizzes.review import encode_script_review, read_review, review_record
-from lms_desktop.client.records import LoadedRecord, load_records, save_student_records
+from lms_desktop.client.records import LoadedRecord, load_records, save_record, save_student_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.locales import Locale
 from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime, count_late_days
 from lms_desktop.school.paper.decisions import ScriptDecision
-from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey, QuizMark, QuizReview
+from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey, QuizMark, QuizReleaseState, QuizReview
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.records import RecordAddress
 
@@ -170,6 +172,7 @@ class QuizResults:
     granted: Mapping[tuple[int, int], GrantedTime] = field(default_factory=dict, kw_only=True)
     mark_versions: Mapping[_MarkAddress, int] = field(default_factory=dict, kw_only=True)
     kept: Mapping[int, SavedScore] = field(default_factory=dict, kw_only=True)
+    release: QuizReleaseState = field(default_factory=QuizReleaseState, kw_only=True)
     _scored: dict[tuple[Response, int, ResponseMark, bool], ScoredResponse] = field(
         default_factory=dict, init=False, compare=False
     )
@@ -312,7 +315,7 @@ class QuizResults:
 
     def encode_review(self, attempt: ScoredAttempt) -> bytes:
         """Return the plaintext of the `QuizReview` that shows an attempt to its student."""
-        show_answers = self.quiz.shows_answers(attempt.source.student)
+        show_answers = self.quiz.shows_answers(attempt.source.student) and not self.release.holds_answers
         return attempt.source.encode_review(self.key, attempt.reviewed_responses, show_answers=show_answers)
 
     def regraded(self) -> Self:
@@ -414,6 +417,8 @@ class _NewScore(NamedTuple):
     digest: bytes
     results: tuple[ResponseResult, ...]
     is_kept: bool
+    only_adds_answers: bool = False
+    """The correct answers were held back, and nothing else differs from the stored results."""
 
 
 class SharedScoringState:
@@ -452,6 +457,11 @@ class QuizScorer:
         shared = session.feature_state(SharedScoringState)
         self._score_lock = shared.locks[assignment]
         self._score_checks = shared.checks
+
+    @property
+    def is_release_automatic(self) -> bool:
+        """Whether scores were to be released as they arrive when the quiz was last loaded."""
+        return self._results is not None and self._results.release.is_automatic
 
     async def load(self, *, reread: bool = False) -> QuizResults:
         """Return the current results. Raises like `load_staff_questions`.
@@ -497,6 +507,7 @@ class QuizScorer:
                 scripts=scripts,
                 mark_versions={address: record.row.item for address, record in marks.items()},
                 granted=await load_granted_time(session, [quiz.assignment], histories.keys()),
+                release=await load_release_state(session, quiz),
             )
             kept = await self._load_kept_scores(results, versions)
             self._results = replace(results, kept=kept) if kept else results
@@ -670,9 +681,15 @@ class QuizScorer:
             await self._commit_forks(
                 quiz, [history for row in rows for history in results.histories.get(row.student, ())]
             )
+            sees_everyone = results.grading_list.course.is_staff and self._students is None
+            release = await update_answer_hold(
+                session, quiz, results.grading_list, sees_everyone=sees_everyone
+            )
+            if release is None:
+                return False
             digests = await self._load_digests(quiz)
             # A colleague may just have returned an attempt. Its review must not get the key back.
-            results = replace(results, quiz=await load_quiz(session, quiz.assignment))
+            results = replace(results, quiz=await load_quiz(session, quiz.assignment), release=release)
             remaining = deque(rows)
             while changed := await asyncio.to_thread(_next_batch, results, remaining, digests):
                 on_progress(len(rows) - len(remaining) - len(changed), len(rows))
@@ -714,6 +731,7 @@ class QuizScorer:
         """Save students' per-question results and draft grades. Return False if they have not committed.
 
         A new draft is saved even if the total is the same, so that the changed results can be released.
+        Correct answers that were held back need neither: they join the results that a student already has.
         """
         session = self._session
         quiz = results.quiz
@@ -723,8 +741,14 @@ class QuizScorer:
             for student, score in scores.items()
             if score.digest != digests.get(student)
         }
-        if not await save_student_records(session, reviews, course=quiz.course, assignment=quiz.assignment):
+        regraded = {student for student, score in scores.items() if not score.only_adds_answers}
+        up_to_date = {
+            row.student for row in results.active_rows if row.released and not row.has_unreleased_changes
+        }
+        if not await _save_reviews(session, quiz, reviews, released=up_to_date - regraded):
             return False
+        if not regraded:
+            return True
 
         updated: dict[int, AttemptScores] = {}
 
@@ -738,11 +762,28 @@ class QuizScorer:
                 updated[row.student] = score.attempts
             return _grade_with(row, score.attempts, session.person.number)
 
-        is_saved = await update_grade_drafts(session, results.grading_list, scores.keys(), update)
+        is_saved = await update_grade_drafts(session, results.grading_list, regraded, update)
         inputs = _hash_inputs(results, self._key_versions)
         for student, attempts in updated.items():
             self._remember(student, ScoreCheck(attempts, inputs[student]))
         return is_saved
+
+
+async def _save_reviews(
+    session: Session, quiz: QuizRow, reviews: Mapping[int, QuizReview], released: Collection[int]
+) -> bool:
+    """Save results by student, and let those in `released` read theirs. Return False without a quorum."""
+    drafts = {}
+    for student, review in reviews.items():
+        if student not in released:
+            drafts[student] = review
+            continue
+        sent = await save_record(
+            session, review, course=quiz.course, assignment=quiz.assignment, student=student, release=True
+        )
+        if sent.is_pending:
+            return False
+    return await save_student_records(session, drafts, course=quiz.course, assignment=quiz.assignment)
 
 
 def _hash_inputs(results: QuizResults, key_versions: Sequence[int]) -> dict[int, int]:
@@ -825,7 +866,17 @@ def _new_score(results: QuizResults, row: GradingRow, stored_digest: bytes | Non
     if digest == stored_digest and _has_scores(row, attempts):
         return None
     stored = tuple(scored.result for scored in reviewed.responses)
-    return _NewScore(row.submission, attempts, review, digest, stored, bool(kept))
+    only_adds_answers = (
+        results.release.answers == "shown"
+        and stored_digest == _digest_without_answers(results, reviewed)
+        and _has_scores(row, attempts)
+    )
+    return _NewScore(row.submission, attempts, review, digest, stored, bool(kept), only_adds_answers)
+
+
+def _digest_without_answers(results: QuizResults, attempt: ScoredAttempt) -> bytes:
+    review = attempt.source.encode_review(results.key, attempt.reviewed_responses, show_answers=False)
+    return hashlib.sha256(review).digest()
 
 
 def _cleared_score(results: QuizResults, row: GradingRow, stored_digest: bytes | None) -> _NewScore | None:

@@ -2,15 +2,14 @@
 
 import asyncio
 import hashlib
-from bisect import bisect_left
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 
-from PySide6.QtCore import QPoint
 from PySide6.QtWidgets import QPushButton, QWidget
 
 from lms_desktop.assessment.attempt_scores import ScoredResponse, attempt_total
 from lms_desktop.assessment.prompts import ResponseFile
+from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.grading.points import format_points
@@ -18,7 +17,7 @@ from lms_desktop.client.grading.regrade_requests import RegradeSubject, load_reg
 from lms_desktop.client.grading.student.own_answers import OwnAnswer, load_own_answers
 from lms_desktop.client.grading.student.own_grades import format_released_grade
 from lms_desktop.client.quizzes.publishing import load_quiz
-from lms_desktop.client.quizzes.review import ReviewedAttempt, load_own_review
+from lms_desktop.client.quizzes.review import ReviewedAttempt, describe_held_answers, load_own_review
 from lms_desktop.client.quizzes.submitting import read_response_file
 from lms_desktop.client.submissions.student_assignment import ReleasedGrade, load_assignment_details
 from lms_desktop.client.tutor.practice import describe_response
@@ -35,8 +34,9 @@ from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.submissions.rubric_card import RegradeRequestDialog
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.file_view import FileView
-from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, button, clear_layout, hbox, label, vbox
+from lms_desktop.views.widgets.common import Banner, Card, button, hbox, label, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.growing_list import GrowingList
 from lms_desktop.views.widgets.view_state import ViewStateMixin, pop_view_state
 
 
@@ -116,7 +116,7 @@ def _preview_upload(page: Page, submission: SubmissionRow | None, file: Response
 class QuizReviewPage(ViewStateMixin, Page):
     """A student's counted attempt or script, once its grade is released, or their latest practice attempt."""
 
-    reload_on = Changes.GRADES | Changes.ASSIGNMENTS
+    reload_on = Changes.GRADES | Changes.ASSIGNMENTS | Changes.QUIZZES
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
@@ -125,24 +125,18 @@ class QuizReviewPage(ViewStateMixin, Page):
         self._shown_on_paper: tuple[list[OwnAnswer], ReleasedGrade | None] | None = None
         self._title = label("", "title", wrap=True)
         self._summary = label("", "muted", wrap=True)
-        self._cards = vbox(gap=12)
-        self._scroll = ScrollPage(vbox(self._title, self._summary, gap=2), self._cards, None, width=860)
-        self.set_content(self._scroll)
+        self._held = Banner()
+        self._cards = GrowingList(vbox(self._title, self._summary, gap=2), self._held, padding=24, width=860)
+        self.set_content(self._cards)
 
     def view_state(self) -> int | None:
         """Return the index of the first question that starts in view, or None at the top of the page."""
-        top = self._scroll.verticalScrollBar().value()
-        cards = self._list_cards() if top else []
-        tops = [card.mapTo(self._scroll.widget(), QPoint()).y() for card in cards]
-        return min(bisect_left(tops, top), len(tops) - 1) if tops else None
+        return self._cards.first_in_view()
 
-    def _list_cards(self) -> list[QWidget]:
-        return [self._cards.itemAt(index).widget() for index in range(self._cards.count())]
-
-    def _restore_place(self) -> None:
-        index = pop_view_state(self)
-        if index is not None and index < self._cards.count():
-            self._scroll.anchor_to(self._list_cards()[index])
+    def _show_cards(self, builders: Sequence[Callable[[], QWidget]]) -> None:
+        """Replace the cards, and stay at the same question, or return to the one that the student left."""
+        saved = pop_view_state(self)
+        self._cards.set_cards(builders, self.view_state() if saved is None else saved)
 
     async def load(self) -> None:
         quiz = await load_quiz(self.session, self._assignment)
@@ -152,6 +146,7 @@ class QuizReviewPage(ViewStateMixin, Page):
             return
         attempt = await load_own_review(self.session, quiz)
         content = (await get_assignment(self.session, self._assignment)).content
+        self._held.set_message(await describe_held_answers(self.session, quiz))
         if (attempt, content) == self._shown:
             return
         self._title.setText(quiz.title)
@@ -166,19 +161,30 @@ class QuizReviewPage(ViewStateMixin, Page):
         )
         if len(graded) < len(attempt.responses) and not quiz.settings.practice:
             self._summary.setText(_("Attempt {number}").format(number=attempt.number))
-        clear_layout(self._cards)
-        for number, scored in numbered(attempt.responses):
-            card = ResponseCard(self, number, scored.scaled(content.scale), attempt.submission, quiz.locale)
-            if scored.result.comment:
-                card.body.addWidget(label(_("Instructor's comment"), "strong"))
-                card.body.addWidget(label(scored.result.comment, wrap=True, selectable=True))
-            if scored.prompt.fields and not scored.result.is_withdrawn:
-                explain = explain_button(f"quiz_review.explain.{number}", self.context, quiz, scored)
-                card.body.addLayout(hbox(explain, None))
-            self._cards.addWidget(card)
-            await asyncio.sleep(0)  # a long quiz must not freeze the window
         self._shown = attempt, content
-        self._restore_place()
+        self._show_cards(
+            [
+                partial(self._card, quiz, attempt.submission, number, scored, content.scale)
+                for number, scored in numbered(attempt.responses)
+            ]
+        )
+
+    def _card(
+        self,
+        quiz: QuizRow,
+        submission: SubmissionRow | None,
+        number: int,
+        scored: ScoredResponse,
+        scale: PointScale,
+    ) -> QWidget:
+        card = ResponseCard(self, number, scored.scaled(scale), submission, quiz.locale)
+        if scored.result.comment:
+            card.body.addWidget(label(_("Instructor's comment"), "strong"))
+            card.body.addWidget(label(scored.result.comment, wrap=True, selectable=True))
+        if scored.prompt.fields and not scored.result.is_withdrawn:
+            explain = explain_button(f"quiz_review.explain.{number}", self.context, quiz, scored)
+            card.body.addLayout(hbox(explain, None))
+        return card
 
     async def _load_on_paper(self, quiz: QuizRow) -> None:
         details = await load_assignment_details(self.session, assignment=quiz.assignment)
@@ -192,14 +198,13 @@ class QuizReviewPage(ViewStateMixin, Page):
         contestable = grade if grade and regrades.open_until(grade.row.released or 0) else None
         if (answers, contestable) == self._shown_on_paper:
             return
-        self._shown_on_paper = None
-        clear_layout(self._cards)
-        questions = [answer.subject for answer in answers]
-        for answer in answers:
-            self._cards.addWidget(answer_card(answer, *self._actions(quiz, answer, contestable, questions)))
-            await asyncio.sleep(0)
         self._shown_on_paper = answers, contestable
-        self._restore_place()
+        questions = [answer.subject for answer in answers]
+
+        def build(answer: OwnAnswer) -> QWidget:
+            return answer_card(answer, *self._actions(quiz, answer, contestable, questions))
+
+        self._show_cards([partial(build, answer) for answer in answers])
 
     def _actions(
         self,

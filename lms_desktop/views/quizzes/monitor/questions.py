@@ -143,6 +143,8 @@ class ItemAnalysisTab(QWidget):
             "students did better on it; it needs at least five students."
         )
         basis = _("Based on first attempts.") if results.quiz.kind.has_attempts else ""
+        if results.quiz.settings.practice:
+            basis = _("Based on first tries, as they were marked at the time.")
         self._hint.setText(f"{basis} {hint}".strip())
         key = results.key
         rows = [
@@ -152,8 +154,7 @@ class ItemAnalysisTab(QWidget):
                 statistics.get(index, ItemStatistics()),
                 index in results.quiz.withdrawn,
             )
-            for index in dict.fromkeys(index for slot in key.slots for index in slot.pool)
-            if key.items[index].body.fields()
+            for index in key.question_order()
         ]
         rows.sort(key=lambda row: not row.statistics.responses)
         self.table.set_rows(rows)
@@ -176,6 +177,11 @@ class ItemAnalysisTab(QWidget):
             self._details.addWidget(
                 Banner(_("Stronger students did worse on this question. Check its key."), "warning")
             )
+        if self._results.quiz.settings.practice:
+            title = _("First tries")
+            self._details.addWidget(label(title, "strong"))
+            self._details.addWidget(BarChart("analysis.chart.0", title, _first_try_bars(row.statistics)))
+            return
         if not row.statistics.responses:
             self._details.addWidget(label(_("No answers have been submitted yet."), "muted"))
             return
@@ -198,7 +204,7 @@ class ItemAnalysisTab(QWidget):
         title = _("Withdraw question")
         text = _("Everyone who was given it gets its full points. Their answers are kept.")
         if quiz.settings.practice:
-            text = _("It is no longer asked in practice. Answers in attempts are kept.")
+            text = _("It is no longer asked, and its first tries no longer count.")
         if row.is_withdrawn:
             title = _("Reinstate question")
             text = _("It is scored again. Students who skipped it get no points for it.")
@@ -262,6 +268,14 @@ class ItemAnalysisTab(QWidget):
         if not self._results.quiz.settings.practice:
             relabel(editor.submit_button, pgettext("verb", "Regrade"))
         editor.open()
+
+
+def _first_try_bars(statistics: ItemStatistics) -> list[Bar]:
+    shares = [scored.result.review.credit for scored in statistics.responses]
+    bars = [Bar(_("Correct"), shares.count(FULL_CREDIT), "success"), Bar(_("Incorrect"), shares.count(0))]
+    if None in shares:
+        bars.append(Bar(_("Not marked"), shares.count(None), "field"))
+    return bars
 
 
 def _is_written(scored: ScoredResponse) -> bool:

@@ -24,7 +24,7 @@ from lms_desktop.views.quizzes.monitor.marks import describe_key
 from lms_desktop.views.quizzes.monitor.paper_progress import UNSCORED_MESSAGES, ScriptQueueButtons
 from lms_desktop.views.quizzes.monitor.quiz_answers import AnswersPane, describe_scoring
 from lms_desktop.views.screen.page import Page
-from lms_desktop.views.widgets.common import Banner, Card, ElidedLabel, ScrollPage, button, hbox, label, vbox
+from lms_desktop.views.widgets.common import Banner, Card, ElidedLabel, button, hbox, label, vbox
 
 
 class ScriptAnswersPane(AnswersPane):
@@ -34,11 +34,11 @@ class ScriptAnswersPane(AnswersPane):
         super().__init__(page, assignment, former)
         self._images = page_images(page)
         self._row: GradingRow | None = None
+        self._items: list[int] = []
         self._queues = ScriptQueueButtons(page, "grading", assignment)
         self._notice = Banner()
-        self._scroll = ScrollPage(self.cards, None, padding=0)
         tools = hbox(self._queues, None, self.scoring.progress)
-        self.setLayout(vbox(tools, self._scroll, self._notice, margins=(0, 8, 0, 0), stretch=1))
+        self.setLayout(vbox(tools, self.cards, self._notice, margins=(0, 8, 0, 0), stretch=1))
 
     async def show_student(self, row: GradingRow, item: int | None = None) -> None:
         """Show the answers in a student's script, and scroll to the one with this `ItemPrompt.item`."""
@@ -51,12 +51,9 @@ class ScriptAnswersPane(AnswersPane):
         questions = [question for question in script_questions(results, row) if question.answer.prompt.fields]
         notes = describe_scoring(questions[0].attempt) if questions else [_describe_absence(results, row)]
         self._notice.set_message("\n".join(notes), "warning")
-        for question in questions:
-            card = self._card(results, question)
-            self.cards.addWidget(card)
-            if question.answer.prompt.item == item:
-                self._scroll.anchor_to(card)
-            await asyncio.sleep(0)  # a long quiz must not freeze the window
+        self._items = [question.answer.prompt.item for question in questions]
+        start = self._items.index(item) if item in self._items else None
+        self.cards.set_cards([partial(self._card, results, question) for question in questions], start)
         self.restore_focus()
         self._queues.show_progress(await asyncio.to_thread(count_progress, results))
 
@@ -95,9 +92,8 @@ class ScriptAnswersPane(AnswersPane):
     async def _reload(self) -> None:
         assert self._row is not None
         self.scoring.request()
-        position = self._scroll.verticalScrollBar().value()
-        await self.show_student(self._row)
-        self._scroll.verticalScrollBar().setValue(position)
+        first = self.cards.first_in_view()
+        await self.show_student(self._row, None if first is None else self._items[first])
 
 
 def _describe_absence(results: QuizResults, row: GradingRow) -> str:

@@ -4,18 +4,35 @@ from dataclasses import dataclass
 
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.grading_list import GradingRow
+from lms_desktop.client.overview.class_answers import AnswerSummary, Correctness
 from lms_desktop.client.quizzes.proctoring import LiveAttempt
 from lms_desktop.client.submissions.status_labels import state_badge
-from lms_desktop.i18n import _
+from lms_desktop.i18n import N_, _
 from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.submissions.work_status import WorkState
 
 POLL_MS = 3_000
+LIVE_POLL_MS = 1_000
+"""The pause between polls while a student is answering."""
+_CORRECTNESS_WORDS = {
+    Correctness.BLANK: N_("No answer"),
+    Correctness.RIGHT: N_("Correct"),
+    Correctness.PARTLY_RIGHT: N_("Partly correct"),
+    Correctness.WRONG: N_("Incorrect"),
+    Correctness.UNMARKED: N_("Not marked"),
+}
 
 
 @dataclass(frozen=True, slots=True)
 class MonitorRow:
-    """A student with their latest attempt. `is_admitted` means that they may start."""
+    """A student with their latest attempt.
+
+    Attributes:
+        is_admitted: They may start.
+        answers: Those of that attempt, or their first tries at a practice quiz.
+        score: Like `points`, but with the maximum.
+        practice_status: The (text, tone) of their status, if they have practised.
+    """
 
     grading: GradingRow
     live: LiveAttempt | None
@@ -23,6 +40,24 @@ class MonitorRow:
     computer: str
     points: str
     notes: str
+    answers: tuple[AnswerSummary, ...] = ()
+    score: str = ""
+    practice_status: tuple[str, str] | None = None
+
+    def describe(self, separator: str) -> str:
+        """Return in words all that the student's tile shows."""
+        parts = [
+            self.grading.name,
+            self.status[0],
+            self.score,
+            format_duration(self.remaining_ms),
+            self.notes,
+        ]
+        for number, answer in enumerate(self.answers, 1):
+            text = _("{number}: {answer} ({result})") if answer.text else _("{number}: {result}")
+            result = _(_CORRECTNESS_WORDS[answer.correctness])
+            parts.append(text.format(number=number, answer=answer.text, result=result))
+        return separator.join(filter(None, parts))
 
     @property
     def is_open(self) -> bool:
@@ -56,7 +91,7 @@ class MonitorRow:
         if self.is_reopened:
             return _("Reopened"), "accent"
         if live is None or not self.is_open:
-            return self._work_badge()
+            return self.practice_status or self._work_badge()
         if live.deadline is not None and live.now >= live.deadline:
             return _("Time is up"), "warning"
         if self.is_disconnected:

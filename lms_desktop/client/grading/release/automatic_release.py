@@ -1,0 +1,58 @@
+"""Releases a quiz's scores as they arrive, if its staff have chosen that."""
+
+from msgspec.structs import replace
+
+from lms_desktop.client.errors import CommandRejectedError
+from lms_desktop.client.grading.grading_list import GradingRow
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.quizzes.release_state import load_release_state, save_release_state
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.quizzes.quizzes import QuizRow
+
+
+async def set_automatic_release(session: Session, quiz: QuizRow, *, is_on: bool) -> WriteResult:
+    """Choose whether scores are released as they arrive. Raises like `save_record`."""
+    state = await load_release_state(session, quiz)
+    return await save_release_state(session, quiz, replace(state, is_automatic=is_on))
+
+
+async def release_arrived_scores(session: Session, results: QuizResults) -> None:
+    """Release the first score of each new attempt. Call it with fresh results, after `QuizScorer.score`.
+
+    Whatever a person should look at first is left for **Release**: a changed grade, a conflict, an answer to
+    grade, and an attempt that is late, unreadable or has several versions.
+    """
+    if not results.release.is_automatic:
+        return
+    arrived = {row.student: row.grade for row in results.active_rows if _has_arrived(results, row)}
+    if not arrived:
+        return
+    preview = await preview_release(session, assignment=results.quiz.assignment)
+    ready = {
+        line.row.student
+        for line in preview.lines
+        if not line.reason and arrived.get(line.row.student) == line.row.grade
+    }
+    preview = preview.only_for(ready)
+    if not preview.release_count:
+        return
+    try:
+        await release_grades(session, preview=preview)
+    except CommandRejectedError as error:
+        # A colleague may have been first. Their change starts another pass.
+        if error.code not in (Outcome.NOT_CURRENT, Outcome.ALREADY_RELEASED):
+            raise
+
+
+def _has_arrived(results: QuizResults, row: GradingRow) -> bool:
+    is_new = row.has_unreleased_changes and row.released_submission != row.current_submission
+    if not is_new or row.has_autosave or row.is_outdated or row.is_partly_graded:
+        return False
+    return all(
+        len(history.versions) == 1
+        and history.submitted is not None
+        and not (history.submitted.is_late or history.is_start_missing)
+        for history in results.histories[row.student]
+    )

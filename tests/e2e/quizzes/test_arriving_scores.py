@@ -1,0 +1,132 @@
+"""Scores that are released as they arrive, and correct answers that wait for the end of the quiz."""
+
+import asyncio
+
+from lms_desktop.assessment.attempt_scores import ResponseMark
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.courses.extensions import close_assignment, grant_extension
+from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.release.automatic_release import release_arrived_scores, set_automatic_release
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.quizzes.attempt import start_attempt
+from lms_desktop.client.quizzes.proctoring import withdraw_question
+from lms_desktop.client.records import load_records
+from lms_desktop.school.grading.grades import list_released_grade_history
+from lms_desktop.school.quizzes.quiz_records import QuizReview
+from tests.e2e.lab import DAY_MS, sign_in
+from tests.support.async_tests import async_test
+from tests.support.people.staff import add_co_teacher
+from tests.support.polling import eventually
+from tests.support.quizzes.exams import open_exam, take
+from tests.support.quizzes.quiz_items import sample_quiz
+
+
+async def run_page(staff, quiz):
+    """Do what the quiz's page does after each change."""
+    scorer = QuizScorer(staff, quiz.assignment)
+    assert await scorer.score()
+    await release_arrived_scores(staff, await scorer.load())
+
+
+async def decryptable(student, quiz):
+    """Return every version of the student's results that their keys open, whatever the screen shows."""
+    records = await load_records(student, QuizReview, course=quiz.course, history=True, skip_locked=True)
+    return b"".join(record.content.inline for record in records)
+
+
+async def wait_for_result(student, quiz, text):
+    async def has_text():
+        return text in await decryptable(student, quiz)
+
+    await eventually(has_text)
+
+
+async def count_releases(staff, student, quiz):
+    return len(await staff.query(list_released_grade_history, quiz.assignment, student.person.number))
+
+
+@async_test
+async def test_scores_arrive_one_by_one_and_the_key_follows_the_last(classroom):
+    staff = classroom.instructor
+    first, last = classroom.students
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    await take(first, quiz, "Porto")
+    await run_page(staff, quiz)
+    assert await count_releases(staff, first, quiz) == 0
+
+    await set_automatic_release(staff, quiz, is_on=True)
+    await run_page(staff, quiz)
+    await wait_for_result(first, quiz, b"Porto")
+    assert b"Lisbon" not in await decryptable(first, quiz)
+
+    await take(last, quiz, "Faro")
+    elsewhere = await sign_in(classroom.school, "omar", classroom.school.nodes[-1])
+    await run_page(elsewhere, quiz)
+    for student in (first, last):
+        await wait_for_result(student, quiz, b"Lisbon")
+        assert await count_releases(staff, student, quiz) == 1
+    assert (await preview_release(staff, assignment=quiz.assignment)).release_count == 0
+
+
+@async_test
+async def test_a_release_by_hand_holds_the_key_until_nobody_can_take_the_quiz(classroom):
+    staff = classroom.instructor
+    first, absent = classroom.students
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    await take(first, quiz, "Porto")
+    await run_page(staff, quiz)
+    await release_grades(staff, preview=await preview_release(staff, assignment=quiz.assignment))
+    await wait_for_result(first, quiz, b"Porto")
+    due = (await get_assignment(staff, quiz.assignment)).content.due
+    students = (absent.person.number,)
+    await grant_extension(
+        staff, assignment=quiz.assignment, students=students, due_ms=due + DAY_MS, reason=""
+    )
+    await close_assignment(staff, assignment=quiz.assignment)
+    await run_page(staff, quiz)
+    assert await QuizScorer(staff, quiz.assignment, students={first.person.number}).score()
+    assert (await preview_release(staff, assignment=quiz.assignment)).holds_answers
+    assert b"Lisbon" not in await decryptable(first, quiz)
+
+    await take(absent, quiz, "Faro")
+    await run_page(staff, quiz)
+    await wait_for_result(first, quiz, b"Lisbon")
+    assert await decryptable(absent, quiz) == b""
+
+
+@async_test
+async def test_closing_does_not_show_the_key_while_a_student_is_working(classroom):
+    staff = classroom.instructor
+    first, slow = classroom.students
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    await take(first, quiz, "Porto")
+    await start_attempt(slow, quiz.assignment)
+    await close_assignment(staff, assignment=quiz.assignment)
+    await run_page(staff, quiz)
+    assert (await preview_release(staff, assignment=quiz.assignment)).holds_answers
+
+
+@async_test
+async def test_ungraded_and_changed_scores_wait_and_two_teachers_release_once(classroom):
+    staff = classroom.instructor
+    student = classroom.students[0]
+    await add_co_teacher(classroom)
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer", "essay"))
+    await set_automatic_release(staff, quiz, is_on=True)
+    await take(student, quiz, "Porto", "The tilt")
+    await run_page(staff, quiz)
+    assert await count_releases(staff, student, quiz) == 0
+
+    scorer = QuizScorer(staff, quiz.assignment)
+    attempt = (await scorer.load()).counted(student.person.number)
+    await scorer.save_mark(attempt, attempt.responses[1].response, ResponseMark(100))
+    await asyncio.gather(run_page(staff, quiz), run_page(classroom.admin, quiz))
+    await run_page(staff, quiz)
+    assert await count_releases(staff, student, quiz) == 1
+
+    await withdraw_question(staff, quiz, attempt.responses[0].prompt.item)
+    await run_page(staff, quiz)
+    rows = (await load_grading_list(staff, assignment=quiz.assignment)).rows
+    (row,) = (row for row in rows if row.has_submitted)
+    assert (row.released_grade.points, row.saved_grade.points) == (100, 300)
