@@ -2,7 +2,7 @@
 
 Hints are searched for with the task's own text, so a worked example or an answer key of the same problem
 would rank first. Such a passage is recognised by the task's numbers, or as a near copy of its wording. An
-example with other numbers is what a hint should show, and is kept.
+example with other numbers is what a hint should show, and is kept. `answer_keys` finds lists of bare results.
 
 The passages are cut out of the snapshot that a question is answered from (`IndexedCourse.without_solutions`),
 so no kind of response needs a check of its own.
@@ -10,16 +10,18 @@ so no kind of response needs a check of its own.
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cache, cached_property, lru_cache
 from typing import Final, NamedTuple
 
 import numpy as np
+from text_to_num import alpha2digit
 
 from lms_desktop.text.content_roles import ContentRole
 from lms_desktop.text.folding import fold_text
 from lms_desktop.text.words import split_words
+from lms_desktop.tutor.answer_keys import find_answer_keys
 from lms_desktop.tutor.ingest.assignment_tasks import Task
 from lms_desktop.tutor.ingest.chunking import Passage, split_sentences
 from lms_desktop.tutor.retrieval.index import CourseIndex
@@ -38,6 +40,8 @@ _WORDS_WITH_COMMON_NUMBERS: Final = 0.6
 _MIN_COPY_WORDS: Final = 7  # "What is osmosis?" is also the heading of the lesson that it asks about
 _COPIED_TRIGRAMS: Final = 0.75
 _COPY_CANDIDATES: Final = 10  # the best matches by BM25, which are compared word by word
+_SPELLED_LANGUAGES: Final = frozenset({"da", "de", "es", "fr", "it", "nl", "pt"})  # text2num's, and English
+_CACHED_TASKS: Final = 4_096
 
 
 class Solution(NamedTuple):
@@ -49,10 +53,9 @@ class Solution(NamedTuple):
 
 
 @dataclass(frozen=True)
-class _Problem:
-    """A task, or one of its sentences, without the task's number."""
+class _Wording:
+    """A text that is analysed once, however many others it is compared with."""
 
-    task: Task
     text: str
 
     @cached_property
@@ -60,11 +63,28 @@ class _Problem:
         return _numbers(self.text)
 
     @cached_property
+    def stems(self) -> set[str]:
+        words = content_words(self.text, detect_language(self.text))
+        return {fold_text(word)[:_STEM_LENGTH] for word in words if word.isalpha()}
+
+    @cached_property
+    def trigrams(self) -> set[tuple[str, ...]]:
+        words = split_words(fold_text(self.text))
+        return set(zip(words, words[1:], words[2:], strict=False))
+
+
+@dataclass(frozen=True)
+class _Problem(_Wording):
+    """A task, or one of its sentences, without the task's number."""
+
+    task: Task
+
+    @cached_property
     def _quantities(self) -> set[str]:
         """The numbers except years, which every page about the same event has too."""
         return {number for number in self.numbers if not _YEAR.fullmatch(number)}
 
-    @property
+    @cached_property
     def has_quantities(self) -> bool:
         """Whether its numbers say more than the 3 in "Name 3 causes of erosion"."""
         return sum(map(len, self._quantities)) > 1
@@ -73,35 +93,31 @@ class _Problem:
     def has_rare_numbers(self) -> bool:
         return len(self._quantities) > 1 and sum(map(len, self._quantities)) >= _RARE_DIGITS
 
-    @cached_property
-    def _word_stems(self) -> set[str]:
-        return _stems(self.text)
-
-    @cached_property
-    def _word_trigrams(self) -> set[tuple[str, ...]]:
-        return _trigrams(self.text)
-
     @property
     def can_be_copied(self) -> bool:
         return len(split_words(self.text)) >= _MIN_COPY_WORDS
 
-    def is_restated_by(self, text: str) -> bool:
-        numbers = _numbers(text)
-        if not set(self.numbers) <= set(numbers):
+    def is_restated_by(self, other: _Wording) -> bool:
+        if not set(self.numbers).issubset(other.numbers):
             return False
         if not self.has_quantities:
-            copied = self._word_trigrams & _trigrams(text)
-            return len(copied) >= _COPIED_TRIGRAMS * len(self._word_trigrams)
-        if self.has_rare_numbers and "=" in text and _has_run(numbers, self.numbers):
+            return len(self.trigrams & other.trigrams) >= _COPIED_TRIGRAMS * len(self.trigrams)
+        if self.has_rare_numbers and "=" in other.text and _has_run(other.numbers, self.numbers):
             return True  # an answer key needs no words: "240 / 4 = 60"
-        shared = len(self._word_stems & _stems(text)) / max(1, len(self._word_stems))
+        shared = len(self.stems & other.stems) / max(1, len(self.stems))
         return shared >= (_WORDS_WITH_RARE_NUMBERS if self.has_rare_numbers else _WORDS_WITH_COMMON_NUMBERS)
 
 
-def find_solutions(index: CourseIndex, tasks: Mapping[int, Sequence[Task]]) -> tuple[Solution, ...]:
-    """Return the parts of a course's materials that restate one of `tasks`, which is keyed by assignment ID.
+def find_solutions(
+    index: CourseIndex, tasks: Mapping[int, Sequence[Task]], titles: Mapping[int, str]
+) -> tuple[Solution, ...]:
+    """Return the parts of a course's materials that restate a task or list an assignment's results.
 
     Class answers are left alone, because staff published them for the very task that they mention.
+
+    Args:
+        tasks: By assignment ID.
+        titles: Of assignments and materials, by ID.
     """
     problems = [problem for own in tasks.values() for problem in _list_problems(own)]
     if not problems:
@@ -116,6 +132,7 @@ def find_solutions(index: CourseIndex, tasks: Mapping[int, Sequence[Task]]) -> t
         for number in _numbers(index.passages[row].text):
             rows_by_number[number].add(row)
     solutions: dict[Solution, None] = {}
+    analyse = cache(_Wording)
     for problem in problems:
         rows: set[int] = set()
         if problem.has_quantities:
@@ -124,18 +141,23 @@ def find_solutions(index: CourseIndex, tasks: Mapping[int, Sequence[Task]]) -> t
             best = np.argsort(-index.lexical.scores(problem.text))[:_COPY_CANDIDATES]
             rows = materials.intersection(best.tolist())
         for row in sorted(rows):
-            solutions.update(dict.fromkeys(_locate(problem, index.passages, row)))
+            solutions.update(dict.fromkeys(_locate(problem, index.passages, row, analyse)))
+    sizes = {assignment: own[-1].number for assignment, own in tasks.items() if own}
+    for row, start, assignment in find_answer_keys(index.passages, sorted(materials), sizes, titles):
+        whole = replace(tasks[assignment][0], number=0)
+        solutions[Solution(row, start, whole)] = None
     return tuple(solutions)
 
 
 def find_task_with_numbers(message: str, tasks: Iterable[Task]) -> Task | None:
-    """Return the task whose numbers a student's message has, however the message is worded."""
-    numbers = set(_numbers(message))
+    """Return the task whose numbers a student's message has, in digits or in words."""
+    wording = _Wording(_with_digits(message))
+    numbers = {*_numbers(message), *wording.numbers}
     if not numbers:
         return None
     for problem in _list_problems(tasks):
         is_candidate = problem.has_quantities and numbers.issuperset(problem.numbers)
-        if is_candidate and (problem.has_rare_numbers or problem.is_restated_by(message)):
+        if is_candidate and (problem.has_rare_numbers or problem.is_restated_by(wording)):
             return problem.task
     return None
 
@@ -176,19 +198,28 @@ def _truncate(passage: Passage, count: int) -> Passage:
 
 
 def _list_problems(tasks: Iterable[Task]) -> Iterator[_Problem]:
-    """Yield each task and its sentences, because a task often ends with numbers of its own ("3 marks")."""
     for task in tasks:
-        text = task.text
-        heading = _NUMBER.search(text, 0, _MAX_HEADING_CHARS)
-        if task.number and not task.part and heading:
-            text = text[heading.end() :].lstrip(".:) ")
-        yield _Problem(task, text)
-        sentences = split_sentences(text)
-        if len(sentences) > 1:
-            yield from (_Problem(task, text[start:end]) for start, end in sentences)
+        yield from _split_task(task)
 
 
-def _locate(problem: _Problem, passages: Sequence[Passage], row: int) -> Iterator[Solution]:
+@lru_cache(_CACHED_TASKS)  # every message is compared with every open task
+def _split_task(task: Task) -> tuple[_Problem, ...]:
+    """Return a task and its sentences, because a task often ends with numbers of its own ("3 marks").
+
+    Each is also returned with its number words as digits. That cannot replace the original, because a
+    solution seldom repeats the "two" of "two trains".
+    """
+    text = task.text
+    heading = _NUMBER.search(text, 0, _MAX_HEADING_CHARS)
+    if task.number and not task.part and heading:
+        text = text[heading.end() :].lstrip(".:) ")
+    parts = [text, *(text[start:end] for start, end in split_sentences(text))]
+    return tuple(_Problem(part, task) for part in dict.fromkeys((*parts, *map(_with_digits, parts))))
+
+
+def _locate(
+    problem: _Problem, passages: Sequence[Passage], row: int, analyse: Callable[[str], _Wording]
+) -> Iterator[Solution]:
     """Yield where a passage restates a problem, if it does, and the passages that continue it."""
     passage = passages[row]
     spans = passage.sentences
@@ -196,7 +227,7 @@ def _locate(problem: _Problem, passages: Sequence[Passage], row: int) -> Iterato
         (first, last)
         for last in range(len(spans))
         for first in range(last, max(-1, last - _WINDOW_SENTENCES), -1)
-        if problem.is_restated_by(passage.text[spans[first][0] : spans[last][1]])
+        if problem.is_restated_by(analyse(passage.text[spans[first][0] : spans[last][1]]))
     )
     window = next(windows, None)
     if window is None:
@@ -225,17 +256,15 @@ def _numbers(text: str) -> list[str]:
     return [_SEPARATOR.sub("", _TRAILING_ZEROS.sub("", number)) for number in _NUMBER.findall(text)]
 
 
+def _with_digits(text: str) -> str:
+    """Rewrite number words as digits. English is also the fallback for a language that was not detected."""
+    language = detect_language(text)
+    if language in _SPELLED_LANGUAGES:
+        text = alpha2digit(text, language, threshold=0)
+    return str(alpha2digit(text, "en", threshold=0))
+
+
 def _has_run(numbers: Sequence[str], wanted: Sequence[str]) -> bool:
     """Return whether the `wanted` numbers occur in any order, with no other number between them."""
     run = sorted(wanted)
     return any(sorted(numbers[start : start + len(run)]) == run for start in range(len(numbers)))
-
-
-def _stems(text: str) -> set[str]:
-    words = content_words(text, detect_language(text))
-    return {fold_text(word)[:_STEM_LENGTH] for word in words if word.isalpha()}
-
-
-def _trigrams(text: str) -> set[tuple[str, ...]]:
-    words = split_words(fold_text(text))
-    return set(zip(words, words[1:], words[2:], strict=False))

@@ -6,7 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from lms_desktop.documents.text.layout import CELL_MARK
 from lms_desktop.protocol.tutor import RelevanceReason
+from lms_desktop.tutor.answer_keys import find_answer_keys
 from lms_desktop.tutor.homework import find_task_with_numbers
 from lms_desktop.tutor.ingest.assignment_tasks import parse_tasks
 from lms_desktop.tutor.ingest.chunking import chunk_page
@@ -38,6 +40,7 @@ FILES = {
     "Falling.md": "Without air resistance, all objects fall with the same acceleration, whatever their mass.",
     "Answers.md": "Problem 7. A train travels 240 km in 4 hours, so its average speed is 240 / 4 = 60 km/h.",
     "Key.md": "The results of the third sheet are below.\n\n400 / 80 = 5 m/s",
+    "Results.md": "Average speed, checked in class\n\n1. 15 km/h\n2. 60 km/h\n3. 5 m/s\n4. Together",
     "Friction.md": f"{ROPE} Friction turns your kinetic energy into heat.",
     "Heat.md": "Friction acts between surfaces that slide over each other. It makes brakes warm.",
     "History.md": "Between 1914 and 1918, the speed of trains fell, because coal was scarce.",
@@ -79,6 +82,7 @@ def shown(result: TrialResult) -> str:
         "how fast was the train",
         "summarise Answers",
         "summarise Speed",
+        "summarise Results",
         "quiz me on Friction",
     ],
 )
@@ -106,7 +110,7 @@ def test_solutions_return_when_the_assignment_is_due(lesson: Lesson) -> None:
 
 def test_the_instructor_is_told_which_page_solves_which_task(lesson: Lesson) -> None:
     notes = dict(problem.split(": ", 1) for problem in lesson.trial.problems)
-    assert notes.keys() == {"Speed.md", "Answers.md", "Key.md", "Friction.md"}
+    assert notes.keys() == {"Speed.md", "Answers.md", "Key.md", "Results.md", "Friction.md"}
     assert notes["Answers.md"].startswith("Page 1 may solve task 2 of “Assignment”.")
 
 
@@ -157,6 +161,64 @@ def test_trailing_zeros_do_not_hide_a_task_s_numbers(message: str) -> None:
     task = find_task_with_numbers(message, parse_tasks(chunk_page(1, 1, TASKS)))
     assert task is not None
     assert task.number == 2
+
+
+@pytest.mark.parametrize(
+    ("task", "message"),
+    [
+        (TRAIN, "my uncle drove two hundred and forty km in four hours"),
+        (TRAIN, "mein Onkel fährt zweihundertvierzig km in vier Stunden, wie schnell ist das"),
+        ("Solve 2x + 5 = 13.", "what is x if two x plus five is thirteen"),
+        ("A train travels two hundred km in five hours. How fast is it?", "200 km in 5 hours"),
+        ("Two trains travel 240 km in 4 hours. How fast are they?", "240 km in 4 hours"),
+    ],
+)
+def test_numbers_in_words_are_the_same_numbers(task: str, message: str) -> None:
+    assert find_task_with_numbers(message, parse_tasks(chunk_page(1, 1, task))) is not None
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        "a train does two hundred and forty km in four hours how fast is it",
+        "a train goes 240000 m in a sixth of a day, whats its average speed",
+        "how come my hands burn when i go down a rope fast",
+    ],
+)
+def test_the_model_is_not_shown_a_reworded_task(lesson: Lesson, message: str) -> None:
+    lesson.say(message, RULE, confirmed=True)
+    assert message not in " ".join(lesson.model.prompts)
+
+
+@pytest.mark.parametrize("message", ["how fast does the bus travel", "why do brakes get warm"])
+def test_a_question_about_a_task_s_topic_is_answered(lesson: Lesson, message: str) -> None:
+    lesson.say(message, RULE)
+    assert message in lesson.model.prompts[-1]
+
+
+TABLE = "\n".join(f"{CELL_MARK}{number}{CELL_MARK}{5 * number**2} m" for number in (1, 2, 3))
+
+
+@pytest.mark.parametrize(
+    ("text", "assignments"),
+    [
+        ("Results\n\n1. 15 km/h\n2. 60 km/h\n3. Both", {1, 2}),
+        ("Results: 1) x = 4; 2) x = -2; 3) $12.50", {1, 2}),
+        ("Q1: B\nQ2a: 7\nQ2b: 9\nQ3: D\nQ4: A", {2}),
+        ("Sheet 2\n\n1. 15 km/h\n2. 60 km/h", {2}),
+        ("Sheet 1\n\n1. Both together\n2. Friction\n3. It falls", {1}),
+        (f"Sheet 1\n\n{TABLE}", {1}),
+        (f"How far a stone falls\n\n{TABLE}", set()),
+        ("To solve it:\n\n1. 2x + 3 = 7\n2. 2x = 4\n3. x = 2", set()),
+        ("You need:\n\n1. 50 ml acid\n2. 2 g zinc\n3. A beaker", set()),
+        ("Read before Friday:\n\n1. Chapter 3\n2. Chapter 4", set()),
+    ],
+)
+def test_a_list_of_bare_results_is_an_answer_key(text: str, assignments: set[int]) -> None:
+    passages = chunk_page(9, 1, f"We went through all of this in class on Monday.\n\n{text}")
+    keys = list(find_answer_keys(passages, range(len(passages)), {1: 3, 2: 5}, {1: "Sheet 1", 2: "Sheet 2"}))
+    assert {key.assignment for key in keys} == assignments
+    assert all(key.start == 1 for key in keys), "the text before the list is kept"
 
 
 @pytest.mark.parametrize(

@@ -52,6 +52,13 @@ from lms_desktop.tutor.worker.indexer import IndexedCourse
 
 PASTED_TASK_THRESHOLD = 0.85
 """The cosine at which a sentence of a question counts as a copy of a sentence of an assignment."""
+REWORDED_TASK_THRESHOLD = 0.6
+REWORDED_TASK_MARGIN = 0.1
+"""A message rewords a task if their cosine reaches the threshold, and beats all the materials by the margin.
+
+A question about the rule that a task practises resembles the task too, but resembles the lesson more.
+"""
+_COMPARED_SENTENCES = 3  # the tasks that have the nearest sentences are compared whole
 
 
 def select_sources(
@@ -245,7 +252,7 @@ def is_about_task(request: AuthorisedQuestion, course: IndexedCourse, routed: Ro
 
 
 def _copies_task(request: AuthorisedQuestion, course: IndexedCourse, texts: Sequence[str]) -> bool:
-    """Return whether a text has an open task's numbers, or a sentence of one or of an unreleased solution."""
+    """Return whether a text has an open task's numbers or meaning, or copies an unreleased solution."""
     protected = _protected_vectors(request, course)
     sentences = [text[start:end] for text in texts for start, end in split_sentences(text)]
     if not (len(protected) and sentences):
@@ -253,7 +260,29 @@ def _copies_task(request: AuthorisedQuestion, course: IndexedCourse, texts: Sequ
     if any(course.router.find_open_task(replace(request, text=text), "") for text in texts):
         return True
     vectors = course.classifier.encoder.encode(sentences)  # the query adapter would hide a copy
-    return float((protected @ vectors.T).max()) >= PASTED_TASK_THRESHOLD
+    if float((protected @ vectors.T).max()) >= PASTED_TASK_THRESHOLD:
+        return True
+    whole = course.classifier.encoder.encode([text for text in texts if text not in sentences])
+    return any(_rewords_task(request, course, vector) for vector in (*vectors, *whole))
+
+
+def _rewords_task(request: AuthorisedQuestion, course: IndexedCourse, vector: FloatArray) -> bool:
+    """Return whether an embedding, shape (384,), is much nearer to an open task than to any material."""
+    index = course.index
+    cosines = index.sentence_vectors @ vector
+    documents = np.array([passage.document for passage in index.passages])[index.sentence_rows]
+    is_material = ~np.isin(documents, [*course.tasks, *request.solutions, *request.closed])
+    needed = max(REWORDED_TASK_THRESHOLD, float(cosines[is_material].max(initial=0.0)) + REWORDED_TASK_MARGIN)
+    in_tasks = np.flatnonzero(np.isin(documents, [*_open_assignments(request, course)]))
+    texts: dict[str, None] = {}
+    for position in in_tasks[np.argsort(-cosines[in_tasks])[:_COMPARED_SENTENCES]]:
+        row = int(index.sentence_rows[position])
+        passage = index.passages[row]
+        sentence = passage.sentence(position - index.sentence_slice(row).start)
+        ending = sentence[len(sentence) // 2 :]  # its start may be a title, which is in no task
+        tasks = [task.text for task in course.tasks[passage.document] if ending in task.text]
+        texts.update(dict.fromkeys(tasks[:1]))
+    return bool(texts) and float((course.classifier.encoder.encode([*texts]) @ vector).max()) >= needed
 
 
 def _open_assignments(request: AuthorisedQuestion, course: IndexedCourse) -> set[int]:

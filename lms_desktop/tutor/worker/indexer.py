@@ -386,7 +386,7 @@ class IndexerThread(threading.Thread):
             reranker=self._reranker,
             settled=settled,
             is_reading=stage is _Stage.READING,
-            solutions=find_solutions(course_index, tasks),
+            solutions=find_solutions(course_index, tasks, {each.document: each.title for each in documents}),
         )
         for number in sorted(snapshots, key=lambda key: self._last_used.get(key, 0.0)):
             if _total_bytes(snapshots.values()) <= MAX_SNAPSHOT_BYTES:
