@@ -240,6 +240,8 @@ class QuestionRouter:
         if decision.reason == RelevanceReason.NOT_IN_MATERIAL:
             return routed._replace(missing_words=self._find_missing_words(request, None))
         evidence = self.search(request, result)
+        if decision.reason == RelevanceReason.DUE and self._answers_about_title(request, evidence):
+            decision = replace(decision, reason=RelevanceReason.ON_TOPIC)
         if not is_lookup:
             routed = routed._replace(missing_words=self._find_missing_words(request, evidence))
         if self.reranker is not None and decision.reason in _NEEDS_EVIDENCE:
@@ -248,6 +250,14 @@ class QuestionRouter:
             )
         decision = offer_closest_passage(decision, evidence)
         return routed._replace(classification=result._replace(decision=decision), evidence=evidence)
+
+    def _answers_about_title(self, request: AuthorisedQuestion, evidence: Evidence) -> bool:
+        """Return whether the materials answer "When is the summer solstice?", which is also an assignment."""
+        if self.reranker is None or not evidence.quotes or not evidence.is_certain(self.reranker.calibration):
+            return False
+        best = evidence.quotes[0]
+        answer = best.quote[slice(*best.emphasis)] if best.emphasis else best.quote
+        return self.classifier.may_ask_about_title(request.text, answer)
 
     def _route_turn(
         self, request: AuthorisedQuestion, result: Classification, previous: RoutedQuestion | None

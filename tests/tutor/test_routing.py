@@ -20,6 +20,7 @@ from tests.tutor.courses import make_question
 from tests.tutor.worksheets import INTEREST, REEFS, SHEET, SOLUTIONS, TEXTS, assignments
 
 ERRORS = 6
+TITLES = ("The Summer Solstice", "A Reef in Trouble", "Tidal Power")
 NAME_ERROR = "A NameError means that a name is not defined. Python has never met it, so check the spelling."
 TRACEBACK = 'Traceback (most recent call last):\n  File "a.py", line 2, in <module>\n    print(scroe)\n'
 
@@ -31,13 +32,19 @@ def course(encoder: Encoder, reranker: Reranker, tmp_path_factory: pytest.TempPa
     texts = {**TEXTS, ERRORS: ("material", "Errors", NAME_ERROR)}
     texts[ERRORS + 1] = "material", "Style", "Simpler is better, please.\n\nMake it much simpler."
     texts[ERRORS + 2] = "material", "Operators", "What % does is give the remainder of a division."
+    texts[ERRORS + 3] = (
+        "material",
+        "Seasons",
+        "The summer solstice is on 21 June, the longest day of the year.",
+    )
+    texts[ERRORS + 4] = "material", "Syllabus", "A Reef in Trouble is due on 3 March."
     for _ in store.build(1, [Document(number, *text) for number, text in texts.items()]):
         pass
     index = store.load_course(1)
     store.close()
     return IndexedCourse(
         index,
-        RelevanceClassifier(index, BackgroundSet(encoder)),
+        RelevanceClassifier(index, BackgroundSet(encoder), TITLES),
         True,
         True,
         assignments(index),
@@ -118,6 +125,22 @@ def test_example_for_another_task_is_not_offered(course: IndexedCourse) -> None:
 )
 def test_off_topic_request_on_assignment_is_not_answered(course: IndexedCourse, text: str) -> None:
     assert not converse(course, text).is_answered
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        ("When is the summer solstice?", RelevanceReason.ON_TOPIC),
+        ("When is the summer solstice due?", RelevanceReason.DUE),
+        ("whats the deadline for the summer solstice", RelevanceReason.DUE),
+        ("When is A Reef in Trouble?", RelevanceReason.DUE),
+        ("When is Tidal Power?", RelevanceReason.DUE),
+    ],
+)
+def test_a_title_is_a_topic_if_the_materials_say_when_it_is(
+    course: IndexedCourse, text: str, reason: RelevanceReason
+) -> None:
+    assert converse(course, text, assignment=0).reason == reason
 
 
 def test_operator_is_a_topic(course: IndexedCourse) -> None:

@@ -61,6 +61,7 @@ _RECORD_INTENT_MASK: Final = np.array([intent.value in RECORD_LOOKUP_REASONS for
 _RECORD_PROB_OFF_TOPIC: Final = 0.75
 _RECORD_PROB_ON_TOPIC: Final = 0.85
 _LATE_PROB: Final = 0.6  # "until friday?" also matches the syllabus, but is a request for more time.
+_EVENT: Final = "spring"  # Stands for a title that is also a topic. "When is spring?" asks for no due date.
 
 _DISTRESS_PROB: Final = 0.2
 """From this probability on, a message may be a call for help. It then keeps its own intent, however short it
@@ -393,12 +394,25 @@ class RelevanceClassifier:
 
         The words of a title pull the embedding towards the subject, so the intent is judged without them.
         """
-        question = text[:MAX_QUESTION_CHARS]
-        if (found := find_title(question, self._titles)) is None:
+        return self._due_probability(text, "it") >= _RECORD_PROB_ON_TOPIC
+
+    def may_ask_about_title(self, text: str, answer: str) -> bool:
+        """Return whether a question that seems to ask when an assignment is due may be about its topic.
+
+        "When is the summer solstice?" may, unless the materials' `answer` is itself about a deadline.
+        """
+        if not self._asks_when_due(text) or self._due_probability(text, _EVENT) >= _MIN_CONFIDENCE:
             return False
+        as_typed = float(self.intent_probability([text], Intent.DUE)[0])
+        return max(as_typed, self._due_probability(answer, "it")) < _MIN_CONFIDENCE
+
+    def _due_probability(self, text: str, stand_in: str) -> float:
+        """Return how likely a text is about a due date, with `stand_in` for a title. It is 0 without one."""
+        text = text[:MAX_QUESTION_CHARS]
+        if (found := find_title(text, self._titles)) is None:
+            return 0.0
         _title, (start, end) = found
-        without_title = f"{question[:start]}it{question[end:]}"
-        return float(self.intent_probability([without_title], Intent.DUE)[0]) >= _RECORD_PROB_ON_TOPIC
+        return float(self.intent_probability([f"{text[:start]}{stand_in}{text[end:]}"], Intent.DUE)[0])
 
     def _asks_to_rephrase(self, text: str, analysis: QuestionAnalysis) -> bool:
         """Return whether a message asks to explain the previous answer again, as "simpler please" does.
