@@ -17,6 +17,7 @@ from lms_desktop.demo.nodes import DemoError, DemoNode
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.node.tutoring.supervisor import RESTARTING_MESSAGE
 from lms_desktop.protocol.local import TutorState
+from lms_desktop.protocol.tutor import LOADING_ENGINE
 from lms_desktop.system.subprocesses import subprocess_command
 from lms_desktop.trust.tutor_messages import AnswerStatus, has_supported_text
 from lms_desktop.tutor.model_catalog import MINILM, SEARCH_MODELS_FOLDER
@@ -116,7 +117,10 @@ async def _wait_for_index(student: Session, course: int) -> None:
                 "Indexing: {done} of {total} document", "Indexing: {done} of {total} documents", total
             ).format(done=state.done, total=total)
             if state.state in ("starting", "down"):
-                progress = str(state.message) or _("Starting")
+                activity = (
+                    _("Loading the language model") if state.engine == LOADING_ENGINE else _("Starting")
+                )
+                progress = str(state.message) or activity
             report(f"{progress} ({now - started:.0f} s)", indent=1)
         await asyncio.sleep(POLL_S)
     if state.message:  # which documents it could not read, and why

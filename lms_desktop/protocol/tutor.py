@@ -48,6 +48,8 @@ DRAFTS_PER_DOCUMENT = 8
 SAMPLE_COURSE = 0
 """The built-in sample course, which administrators can use to test the tutor."""
 CPU_DEVICE = "cpu"
+LOADING_ENGINE = "loading"
+"""The engine that a worker reports while its language model loads."""
 SAVED_SLOTS_FOLDER = "slots"
 """Where, in the tutor's data folder, a worker keeps the passages that its language model has read."""
 FAULT_PREFIX = "fault: "
@@ -509,6 +511,7 @@ class AnswerFinished(TutorMessage):
         work_check: What code found in the student's work, if they asked.
         checked_lines: The lines that `work_check` is about.
         turn: Set if this answer starts or continues a dialogue.
+        explains_passage: As in `TutorAnswer`.
     """
 
     engine: str
@@ -518,6 +521,7 @@ class AnswerFinished(TutorMessage):
     checked_lines: Annotated[tuple[CheckedLine, ...], Meta(max_length=MAX_CHECKED_LINES)] = ()
     missing_words: MissingWords = ()
     turn: DialogueTurn | None = None
+    explains_passage: bool = False
 
 
 class AnswerFailed(TutorMessage):

@@ -279,6 +279,7 @@ class TutorAnswer(SignedRecord):
             for the generated explanation later.
         checked_lines: The lines that `work_check` is about.
         turn: The raw `SignedTurn`, if this answer starts or continues a dialogue.
+        explains_passage: The message may be about open homework, so `text` explains a passage instead.
     """
 
     TAG = domain_tag("answer")
@@ -299,6 +300,7 @@ class TutorAnswer(SignedRecord):
     checked_lines: Annotated[tuple[CheckedLine, ...], Meta(max_length=MAX_CHECKED_LINES)] = ()
     missing_words: MissingWords = ()
     turn: Annotated[bytes, Meta(max_length=SignedTurn.MAX_BYTES), Since(2)] = b""
+    explains_passage: Annotated[bool, Since(3)] = False
 
     def __post_init__(self) -> None:
         if self.status == AnswerStatus.UNFINISHED:

@@ -37,6 +37,11 @@ def test_a_generated_answer_is_shown_whole_or_not_at_all() -> None:
     assert "Ice floats." not in render(text="Ice floats.", failure="unreachable").text
 
 
+def test_the_main_idea_of_a_passage_is_not_called_an_answer() -> None:
+    stored = replace(states()["no_answer"].exchange, reason_code="on_topic", explains_passage=True)
+    assert texts(render(text="Ice floats.", exchange=stored), "h3")[0] == "Main idea of the passage"
+
+
 def test_no_answer_is_said_above_the_closest_passage_and_offers_the_instructor() -> None:
     answer = render_exchange(states()["no_answer"], 7, "7/0", 0)
     assert "Closest passage in the course" in answer.text.partition("I found no answer in the course.")[2]

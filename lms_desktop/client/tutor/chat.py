@@ -192,6 +192,13 @@ class ExchangeState:
         return _("From the course materials")
 
     @property
+    def generated_title(self) -> str:
+        """The heading above `generated_text`."""
+        if self.exchange is not None and self.exchange.explains_passage:
+            return _("Main idea of the passage")
+        return _("Generated answer")
+
+    @property
     def generated_text(self) -> str:
         """The language model's text to display, or "". An answer is shown whole or not at all.
 

@@ -186,6 +186,7 @@ class Exchange(ExchangeHeader):
         turns: The raw `SignedTurn`s to send with the next message. Empty unless a dialogue is open.
         is_in_dialogue: A dialogue was open when it was asked. Generated text may then have skipped the
             grounding check, even on a new topic, so an empty `unsupported` confirms nothing.
+        explains_passage: `text` explains a passage, because the question may be about open homework.
     """
 
     question: str = ""
@@ -209,6 +210,7 @@ class Exchange(ExchangeHeader):
     turns: tuple[bytes, ...] = ()
     is_in_dialogue: bool = False
     withheld_text: str = ""
+    explains_passage: bool = False
 
     @property
     def is_records_lookup(self) -> bool:
@@ -371,6 +373,7 @@ class ExchangeVerifier:
             engine=answer.engine,
             text="" if withheld else answer.text,
             withheld_text=answer.text if withheld else "",
+            explains_passage=answer.explains_passage,
             sources=tuple(resolve_passage(self.documents, source) for source in answer.sources),
             unsupported=() if withheld else answer.unsupported,
             answered_by=self.machines[answer.machine].name,

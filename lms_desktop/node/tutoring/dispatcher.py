@@ -418,6 +418,7 @@ class QuestionDispatcher:
                 is_deferred=is_deferred,
                 missing_words=done.missing_words,
                 turn=self._sign_turn(request, done.turn),
+                explains_passage=done.explains_passage,
             )
             answer = wire.at_version(answer, version).sign(self._cluster_id, self._key)
         except (wire.WireError, ValueError):

@@ -34,7 +34,7 @@ from lms_desktop.node.tutoring.model_sync import ModelSync
 from lms_desktop.node.tutoring.relay import QuestionRelay
 from lms_desktop.node.tutoring.safety import SafetyChecks
 from lms_desktop.node.tutoring.streams import AnswerStream, wait_for_updates
-from lms_desktop.node.tutoring.supervisor import LOADING, WorkerKind, WorkerSupervisor
+from lms_desktop.node.tutoring.supervisor import WorkerKind, WorkerSupervisor
 from lms_desktop.node.tutoring.vector_sharing import VectorSharing
 from lms_desktop.protocol import local
 from lms_desktop.protocol.local import TutorState
@@ -49,6 +49,7 @@ from lms_desktop.protocol.peers import (
     RelaySafetyCheck,
 )
 from lms_desktop.protocol.tutor import (
+    LOADING_ENGINE,
     SAVED_SLOTS_FOLDER,
     AnswerUpdate,
     DocumentStatus,
@@ -242,7 +243,7 @@ class TutorService:
         load = self._supervisor.load
         if ready is None:
             state = "down" if self._supervisor.problem else "starting"
-        elif ready.engine == LOADING or self._is_changing_model:
+        elif ready.engine == LOADING_ENGINE or self._is_changing_model:
             state = "starting"
         else:
             state = "indexing" if self._index_sync.is_indexing else "ready"

@@ -29,6 +29,7 @@ from lms_desktop.node.tutoring.library import delete_index
 from lms_desktop.node.tutoring.worker_process import WorkerProcess
 from lms_desktop.protocol.tutor import (
     FAULT_PREFIX,
+    LOADING_ENGINE,
     NO_ENCODER_STATUS,
     Ping,
     Pong,
@@ -50,7 +51,6 @@ CRASH_WINDOW_S = 300.0
 MAX_FAILED_STARTS = 3
 LIGHT_MEMORY_LIMIT_BYTES = 1 << 30
 NO_LOAD = Pong(0, 0, 0, 0, 0, 0)
-LOADING = "loading"
 """The engine name of a worker that accepts questions while its model is still loading."""
 RESTARTING_MESSAGE = translatable("The tutor on this computer stopped unexpectedly and is restarting.")
 DOWN_MESSAGE = translatable("The tutor failed to start on this computer. See the log files for details.")
@@ -253,7 +253,7 @@ class WorkerSupervisor:
         )
         while not self._restart and self._desired is kind:
             now = time.monotonic()
-            is_starting = self.ready is None or self.ready.engine == LOADING
+            is_starting = self.ready is None or self.ready.engine == LOADING_ENGINE
             timeout_s = STARTUP_TIMEOUT_S if is_starting else heartbeat_timeout_s
             if worker.exit_code is not None:
                 return f"exited with status {worker.exit_code}"

@@ -140,13 +140,16 @@ def final_updates(
         spans = ((0, len(text)),) if text else ()
         return [QuestionUpdate(request.id, AnswerFinished("generative", text, spans))]
     unsupported = tuple(answer_filter.unsupported)
-    updates = [QuestionUpdate(request.id, TextDelta(emitted, unsupported))] if emitted else []
+    is_streamed = emitted and not plan.explains_passage
+    updates = [QuestionUpdate(request.id, TextDelta(emitted, unsupported))] if is_streamed else []
     source = answer_filter.source
     if plan.answers_question and source is not None and source != answer_filter.sources[0]:
         others = (other for other in answer_filter.sources if other != source)
         updates.append(QuestionUpdate(request.id, SourcesRetrieved((source, *others))))
     turn = replace(plan.dialogue[-1], tutor=answer_filter.text) if plan.dialogue else None
-    finished = AnswerFinished("generative", answer_filter.text, unsupported, turn=turn)
+    finished = AnswerFinished(
+        "generative", answer_filter.text, unsupported, turn=turn, explains_passage=plan.explains_passage
+    )
     return [*updates, QuestionUpdate(request.id, finished)]
 
 
@@ -290,7 +293,7 @@ class AnswerGenerator:
             grounding,
             already_shown=already_shown,
             stop_at_unsupported=not self.backend.follows_instructions,
-            allows_new_names=bool(plan.dialogue) or not plan.answers_question,
+            allows_inventions=bool(plan.dialogue) or not plan.answers_question,
         )
 
     async def _answer(self, entry: QueueEntry, job: _AnswerJob, deadline: float) -> str:
@@ -319,7 +322,7 @@ class AnswerGenerator:
             with suppress(PromptTooLongError):
                 if asks_first and await self._first_word(ask_if_answerable(prompt)) == NO.casefold():
                     return None
-                reason = await self._stream(job.request.id, prompt, job.answer_filter)
+                reason = await self._stream(prompt, job)
                 if is_instructed and reason == scheduler.LENGTH:  # the start of an answer can mislead
                     job.answer_filter.is_withdrawn = True
                 return reason
@@ -337,14 +340,17 @@ class AnswerGenerator:
         word = _FIRST_WORD.match(REASONING_BLOCK.sub("", output) + " ")
         return word[1].casefold() if word else ""
 
-    async def _stream(self, request_id: bytes, prompt: Prompt, answer_filter: AnswerFilter) -> str:
+    async def _stream(self, prompt: Prompt, job: _AnswerJob) -> str:
+        answer_filter = job.answer_filter
         async with aclosing(self.backend.stream(prompt)) as chunks:
             async for chunk in chunks:
                 self._record_response("")
                 self._tokens += bool(chunk.text)
-                if emitted := answer_filter.add_text(chunk.text):
+                emitted = answer_filter.add_text(chunk.text)
+                # Apps learn only at the end that a text explains the passage, and would call it the answer.
+                if emitted and not job.plan.explains_passage:
                     self._report(
-                        QuestionUpdate(request_id, TextDelta(emitted, tuple(answer_filter.unsupported)))
+                        QuestionUpdate(job.request.id, TextDelta(emitted, tuple(answer_filter.unsupported)))
                     )
                 if chunk.is_stop or answer_filter.is_complete:
                     return scheduler.COMPLETE

@@ -15,6 +15,7 @@ import psutil
 
 from lms_desktop.errors import Text, as_text, join_texts
 from lms_desktop.protocol.tutor import (
+    LOADING_ENGINE,
     AuthorisedQuestion,
     Ready,
     WorkerReport,
@@ -102,7 +103,7 @@ class GenerationThread(threading.Thread):
         with ExitStack() as stack, asyncio.Runner(loop_factory=lambda: self._loop) as runner:
             while (needed := self._load(stack)) and runner.run(self._wait_for_memory(needed)):
                 self.step_started_at = None
-                self._report(Ready("loading", self._folder.name, self._notes))
+                self._report(Ready(LOADING_ENGINE, self._folder.name, self._notes))
             runner.run(self._watch())
 
     def _load(self, stack: ExitStack) -> int:

@@ -20,6 +20,7 @@ import zmq
 from lms_desktop import __version__
 from lms_desktop.protocol.tutor import (
     FAULT_PREFIX,
+    LOADING_ENGINE,
     MAX_FRAME_BYTES,
     NO_ENCODER_STATUS,
     SAMPLE_COURSE,
@@ -98,7 +99,7 @@ class Worker:
         if model is None:
             report(Ready("extractive", "", notes))
         else:
-            report(Ready("loading", model.name, notes))
+            report(Ready(LOADING_ENGINE, model.name, notes))
 
     def run(self) -> None:
         """Start the threads and serve the node until the process exits."""

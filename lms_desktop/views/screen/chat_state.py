@@ -13,6 +13,7 @@ from lms_desktop.client.tutor.chat import (
 )
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.models import ModelSetup
+from lms_desktop.protocol.tutor import LOADING_ENGINE
 
 if TYPE_CHECKING:
     from lms_desktop.client.tutor.self_check import SelfCheck
@@ -27,6 +28,8 @@ def tutor_status_label(state: api.TutorState) -> tuple[str, str]:
         state.location, ""
     )
     match state.state:
+        case "starting" if state.engine == LOADING_ENGINE:
+            return _("Tutor {where}: loading its language model ...").format(where=where), "warning"
         case "starting":
             return _("Tutor {where}: starting ...").format(where=where), "warning"
         case "indexing":

@@ -264,8 +264,9 @@ class ExchangeCard(QFrame):
         self.answer = RichTextLabel(f"{name}.answer", _("Generated answer"))
         self.answer.setProperty("role", "lead")
         self.answer.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
+        self._generated_title = label("", "eyebrow")
         self._generated = Card(
-            hbox(label(_("Generated answer"), "eyebrow"), pill(_("AI"), "warning"), None),
+            hbox(self._generated_title, pill(_("AI"), "warning"), None),
             self.answer,
             self._engine,
             role="answer",
@@ -341,6 +342,8 @@ class ExchangeCard(QFrame):
             self._pages.show_quotes(state)
         self._withheld.setVisible(state.is_withheld)
         self._generated.setVisible(bool(state.generated_text))
+        self._generated_title.setText(state.generated_title)
+        self.answer.setAccessibleName(state.generated_title)
         if self._has_changed("answer", state.generated_text):
             self.answer.set_text(state.generated_text)
         self._show_disclaimer(state)

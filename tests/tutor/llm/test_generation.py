@@ -298,9 +298,18 @@ async def test_unsupported_answer_is_not_streamed_and_is_marked_as_such(
 
 
 @pytest.mark.parametrize("is_first", [True, False])
-@pytest.mark.parametrize("invention", ["Bleaching was discovered by Yonge.", "Reefs first bleached in 1998."])
+@pytest.mark.parametrize(
+    "invention",
+    [
+        "Bleaching was discovered by Yonge.",
+        "Reefs first bleached in 1998.",
+        "Sunscreen from swimming tourists also poisons them.",
+        "Reefs grow in clear, warm water, where volcanic minerals, gentle currents and moonlight strengthen "
+        "their limestone foundations.",
+    ],
+)
 @async_test
-async def test_true_sentence_does_not_carry_an_invented_name_or_year(
+async def test_true_sentence_does_not_carry_an_invention(
     harness: Harness, invention: str, is_first: bool
 ) -> None:
     text = f"{invention} {SENTENCES[0]}" if is_first else f"{SENTENCES[0]} {invention} That is all."
@@ -325,6 +334,13 @@ async def test_results_and_examples_are_not_inventions(
     *_, finished = await answer_with(harness, f"Reefs grow in clear, warm water. {addition}", plan)
     assert finished.text.endswith(addition)
     assert not is_withheld(finished.engine, finished.text, finished.unsupported)
+
+
+@async_test
+async def test_explanation_of_a_passage_is_marked_and_not_streamed_as_an_answer(harness: Harness) -> None:
+    plan = ON_TOPIC._replace(explains_passage=True)
+    (finished,) = await answer_with(harness, ANSWER, plan, assignment=1)
+    assert (finished.text, finished.explains_passage) == (ANSWER.strip(), True)
 
 
 @async_test

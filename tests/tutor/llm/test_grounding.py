@@ -95,6 +95,41 @@ def test_invented_reason_is_flagged(
     assert make_checker(encoder, passage).check(sentence) == (1 if is_supported else Unsupported.UNVERIFIED)
 
 
+SETTINGS = (
+    "For OCLC, this information looks like the following.\n\n| Field | Value |\n| - | - |\n"
+    "| Host | zcat.oclc.org |\n| Port | 210 |\n| Timeout | 30 |\n| Syntax | MARC21 |"
+)
+
+
+@pytest.mark.parametrize(
+    ("sentence", "is_supported"),
+    [
+        ("The port number for OCLC's Z39.50 is 210.", True),
+        ("It is 210.", True),
+        ("The port number for OCLC's Z39.50 is 30.", False),
+        ("The port number for OCLC's Z39.50 is 8080.", False),
+        ("Use port 210 or 30.", False),
+    ],
+)
+def test_a_row_of_a_table_supports_its_own_values(
+    encoder: Encoder, sentence: str, is_supported: bool
+) -> None:
+    result = make_checker(encoder, HEAP, SETTINGS).check(sentence, "what port do i use for oclc z39.50")
+    assert (result == 2) == is_supported
+
+
+def test_an_invented_menu_item_is_not_supported(encoder: Encoder) -> None:
+    checker = make_checker(
+        encoder, "If you change your preferences, you can go back to the default settings."
+    )
+    assert checker.check("For the default settings, go to Preferences > Wipe.") is Unsupported.UNVERIFIED
+
+
+def test_a_translation_is_not_an_invention(encoder: Encoder) -> None:
+    answer = "Das Riff wächst dort, wo das Wasser warm ist."
+    assert not make_checker(encoder, REEF).is_invention(answer, "Wo wächst das Riff?")
+
+
 class RecordingEncoder:
     """Records the texts passed to `encode`."""
 

@@ -532,6 +532,7 @@ class Story:
             text=quote.quote,
             sources=(quote,),
             turn=signed_turn,
+            explains_passage=True,
         ).sign(cluster, key)
         staff = await mia.decryptor.staff_recipient(self.course, mia.person.number)
 

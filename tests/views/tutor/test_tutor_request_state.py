@@ -112,6 +112,8 @@ def test_reloaded_declined_exchange_keeps_nearest_page() -> None:
 def test_tutor_location_text() -> None:
     state = TutorState("host", "LAB-B", "generative", "gpt2", "ready", 0, 4, 4, "")
     assert tutor_status_label(state) == ("Tutor on LAB-B, with gpt2", "success")
+    loading = structs.replace(state, engine="loading", state="starting")
+    assert tutor_status_label(loading) == ("Tutor on LAB-B: loading its language model ...", "warning")
     local = structs.replace(state, location="here", machine="", model="", state="indexing", done=2)
     assert tutor_status_label(local) == (
         "Tutor on this computer: indexing the course (2 of 4 documents)",
