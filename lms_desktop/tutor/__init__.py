@@ -12,6 +12,7 @@ model can also write an answer from those quotes.
 - `llm`: model management, inference, prompting and grounding of generated answers.
 - `checking`: checks of a student's arithmetic and algebra, without a language model.
 - `study`: summaries and review questions.
+- `homework`, `answer_keys`: find the passages that solve a task, which are hidden while it is open.
 - `task_hints`, `work_review`: help with assignments that does not give away solutions.
 - `standalone`: runs the tutor on a local folder, without a school.
 """
