@@ -35,7 +35,7 @@ from lms_desktop.demo.launcher.window import DemoLauncherWindow
 from lms_desktop.demo.school import ZONE, DemoSchool, due_in_days
 from lms_desktop.resources import resource
 from tests.e2e.gui.driver import GuiDriver, missing_tools, raise_window, run_in_qt_loop, x_server, xdotool
-from tests.e2e.gui.starter_files import FakeFileManager, open_workspace
+from tests.e2e.gui.starter_files import FakeFileManager
 from tests.e2e.lab import submit_file
 from tests.support.polling import eventually
 from tests.support.small_school.programming import seed_programming, start_workspace
@@ -258,13 +258,13 @@ class Lesson:
         self._pause()
         await mia.click("nav.student")
         await mia.click_row(programming.TITLE)
-        await open_workspace(mia)
-        await self._caption("She writes Python in any editor. Her files follow her to every computer.")
+        await mia.click("workspace.edit")
+        await mia.find("code.text")
+        await self._caption("She writes Python beside the instructions. It follows her to every computer.")
         await mia.click("code.test")
         await mia.wait_for_text("2 of 3 tests passed")
         await self._caption("The instructor's tests run in a sandbox and show what went wrong.")
-        await mia.click("tests.cancel")
-        await mia.activate()
+        await mia.click("header.back")
 
     async def _take_quiz(self, mia: Actor) -> None:
         self._pause()

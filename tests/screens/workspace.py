@@ -41,6 +41,7 @@ async def workspace_screens(camera: Camera, school: DemoSchool, window: AppWindo
     await camera.capture_dialog("workspace-files", student_window, WorkspaceFilesDialog(page, workspace))
     history = WorkspaceHistoryDialog(page, workspace, await workspace.history())
     await camera.capture_dialog("workspace-history", student_window, history)
+    await camera.capture_page("code-editor", student_window, Route("code", assignment, TITLE))
     await student_window.shutdown()
     student_window.close()
     await archive_assignment(staff, assignment=assignment)

@@ -84,7 +84,7 @@ def test_the_pages_of_every_role_open_without_a_quorum(school: DemoSchool, run: 
     run(capture.after_school_screens(inspector, school, is_full=True), timeout_s=TOUR_TIMEOUT_S)
     assert not inspector.problems, format_problems(inspector)
     need_files = {"attachments", "revision", "returned", "version", "script"}
-    need_student_work = {"assignment", "attempt", "quiz_review", "quiz_question", "review_posts"}
+    need_student_work = {"assignment", "code", "attempt", "quiz_review", "quiz_question", "review_posts"}
     need_terms = {"term_grades", "report_cards", "report_card"}
     assert set(PAGES) - inspector.visited == need_files | need_student_work | need_terms
 

@@ -2,13 +2,13 @@
 
 import asyncio
 import posixpath
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Self, TypeVar
 
 from msgspec.structs import astuple
 
-from lms_desktop.assessment.code_tests import CaseKind, CodeTestSuite, is_program
+from lms_desktop.assessment.code_tests import CaseKind, CodeTestSuite, is_program, is_safe_path
 from lms_desktop.client.errors import InvalidInputError, as_input_error
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.i18n import _
@@ -23,6 +23,7 @@ from lms_desktop.sandbox.folders import check_program_size
 from lms_desktop.sandbox.layout import overlay
 from lms_desktop.sandbox.messages import RunEvent, RunLimits, RunOutcome
 from lms_desktop.sandbox.process import INTERACTIVE_LIMITS, ProgramFiles, Sandbox
+from lms_desktop.school.courses.assignments import RequiredFile
 
 T = TypeVar("T")
 
@@ -93,7 +94,7 @@ class ProgramRunner:
         return lambda value: self._loop.call_soon_threadsafe(deliver, value)
 
 
-def choose_script(files: ProgramFiles, preferred: str) -> str:
+def choose_script(files: Collection[str], preferred: str) -> str:
     """Return the outermost file named `preferred`, or else the likeliest other program."""
 
     def rank(path: str) -> tuple[bool, bool, bool, int, str]:
@@ -107,6 +108,13 @@ def choose_script(files: ProgramFiles, preferred: str) -> str:
         )
 
     return min(filter(is_program, files), key=rank)
+
+
+def choose_first_file(names: Collection[str], suite: CodeTestSuite, required: Sequence[RequiredFile]) -> str:
+    """Return the program to open in the editor. If there is none yet, return the name that it should get."""
+    asked = (name for each in required for name in each.names if is_program(name) and is_safe_path(name))
+    wanted = next(asked, suite.script or "main.py")
+    return choose_script(names, wanted) if any(map(is_program, names)) else wanted
 
 
 def check_program(sizes: dict[str, int]) -> None:

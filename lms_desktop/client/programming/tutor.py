@@ -1,4 +1,4 @@
-"""Turns a failed test into a question for the tutor."""
+"""Turns a failed test or a traceback into a question for the tutor."""
 
 from lms_desktop.assessment.code_tests import CaseKind
 from lms_desktop.client.files.local_autosaves import SavedText
@@ -32,13 +32,27 @@ async def prepare_question(
         message = f"TimeoutError: {result.title[:200]}"
     elif result.status is CaseStatus.FAILED and find_traceback(message) is None:
         message = f"{message}\nAssertionError: {result.title[:200]}".strip()
-    failure = "\n\n".join(["", *parts, message])
-    question, attachment = question_autosave_names(course, assignment)
+    text = _("Why does my program fail the test “{name}”?").format(name=result.title[:200])
+    await _attach(session, text, [*parts, message], source, question_autosave_names(course, assignment))
+
+
+async def prepare_error_question(
+    session: Session, traceback: str, source: bytes, *, course: int, assignment: int
+) -> None:
+    """Like `prepare_question`, for a run that ended with an error."""
+    text = _("Why does my program stop with this error?")
+    await _attach(session, text, [traceback[-1_200:]], source, question_autosave_names(course, assignment))
+
+
+async def _attach(
+    session: Session, text: str, parts: list[str], source: bytes, names: tuple[str, str]
+) -> None:
+    failure = "\n\n".join(["", *parts])
+    question, attachment = names
     saved = await session.local_autosaves.load(attachment, SavedText)
     own_work = saved.text if saved and find_traceback(saved.text) is None else ""
     work = f"{own_work}\n\n{decode_text(source) or ''}"
     attached = work[: max(len(own_work), MAX_ATTACHED_TEXT_LENGTH - len(failure))] + failure
     await session.local_autosaves.save(attachment, SavedText(attached[:MAX_ATTACHED_TEXT_LENGTH].strip()))
     if await session.local_autosaves.load(question, SavedText) is None:
-        text = _("Why does my program fail the test “{name}”?").format(name=result.title[:200])
         await session.local_autosaves.save(question, SavedText(text))

@@ -47,6 +47,7 @@ def files_to_submit(files: Iterable[WorkspaceFile], assignment: Assignment) -> l
 
 async def prepare_workspace_submission(workspace: Workspace) -> PreparedSubmission:
     """Check the folder's files, synced or not, for `submit_files`. Raises as `prepare_submission`."""
+    await workspace.buffers.save()
     await workspace.open()
     files = workspace.state.files
     listing = workspace.listing
@@ -80,6 +81,7 @@ async def read_files(workspace: Workspace) -> dict[str, bytes]:
     """Return the folder's current files by relative POSIX path, within the assignment's limits."""
     if not workspace.is_open:
         await workspace.open()
+    await workspace.buffers.save()
     root = workspace.folder.path
     return await asyncio.to_thread(lambda: {name: _read(root, name) for name in _scan(workspace, root).files})
 

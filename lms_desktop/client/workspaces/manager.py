@@ -25,6 +25,8 @@ POLL_INTERVAL_S: Final = 10.0
 FLUSH_TIMEOUT_S: Final = 15.0
 _DEBOUNCE_S: Final = 1.0
 _MAX_PAUSE_S: Final = 30.0
+_TYPING_PAUSE_S: Final = 3.0
+"""The least pause between syncs while the student types in the code editor, which writes twice a second."""
 _UPLOAD_BYTES_PER_S: Final = 20_000
 """The rate to which syncing is paced when a program keeps rewriting a file. Each version is a new blob."""
 _log = logging.getLogger(__name__)
@@ -110,6 +112,8 @@ class WorkspaceManager:
 
     async def flush(self, *, checkpoint: bool = False) -> None:
         """Sync now. Whatever fails or takes too long stays on this computer and is listed as edited."""
+        for workspace in self.opened:  # first, because it needs no network
+            await workspace.buffers.flush()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(FLUSH_TIMEOUT_S):
                 await asyncio.gather(*(answer.sync() for answer in self._answers.values()))
@@ -180,6 +184,7 @@ class WorkspaceManager:
         loop = asyncio.get_running_loop()
         stop_watching = None
         reported: object = None
+        writes = workspace.buffers.write_count
 
         def report() -> None:
             nonlocal reported
@@ -209,7 +214,10 @@ class WorkspaceManager:
                 uploaded = workspace.uploaded_bytes
                 await self._step(assignment)
                 report()
-                await _wait_for_next_sync(workspace, workspace.uploaded_bytes - uploaded, wakeup)
+                pause_s = _TYPING_PAUSE_S if writes != workspace.buffers.write_count else 0
+                writes = workspace.buffers.write_count
+                pause_s += (workspace.uploaded_bytes - uploaded) / _UPLOAD_BYTES_PER_S
+                await _wait_for_next_sync(workspace, pause_s, wakeup)
         finally:
             if stop_watching is not None:
                 stop_watching()
@@ -227,9 +235,9 @@ class WorkspaceManager:
             _log.exception("could not sync a workspace")
 
 
-async def _wait_for_next_sync(workspace: Workspace, uploaded_bytes: int, wakeup: asyncio.Event) -> None:
+async def _wait_for_next_sync(workspace: Workspace, pause_s: float, wakeup: asyncio.Event) -> None:
     if workspace.is_durable:
-        await asyncio.sleep(min(uploaded_bytes / _UPLOAD_BYTES_PER_S, _MAX_PAUSE_S))
+        await asyncio.sleep(min(pause_s, _MAX_PAUSE_S))
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(POLL_INTERVAL_S):
             await wakeup.wait()

@@ -29,10 +29,11 @@ from lms_desktop.client.courses.starter_files import StarterFiles, load_starter_
 from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileError
 from lms_desktop.client.files.blobs import Progress, upload_files, year_archive_notice
 from lms_desktop.client.files.file_names import portable_paths
-from lms_desktop.client.files.preflight import CheckedFile
+from lms_desktop.client.files.preflight import CheckedFile, read_limited
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.workspaces import storage
+from lms_desktop.client.workspaces.buffers import EditBuffers
 from lms_desktop.client.workspaces.folder import FolderListing, WorkspaceFolder, unreadable_text
 from lms_desktop.client.workspaces.state import (
     CONFLICT_MARKER,
@@ -92,6 +93,7 @@ class Workspace:
         self.session = session
         self.row = row
         self.folder = WorkspaceFolder(locate_workspace(session, row.assignment, row.content.title))
+        self.buffers = EditBuffers(self.folder, self.notice_change)
         self.state = WorkspaceState()
         self.listing = FolderListing()
         self.starter = StarterFiles()
@@ -129,7 +131,8 @@ class Workspace:
     @property
     def is_syncing(self) -> bool:
         """Whether a change is waiting to be read or replicated."""
-        return self._changes_noticed != self._changes_recorded or not self.is_durable
+        has_changes = self._changes_noticed != self._changes_recorded or self.buffers.is_dirty
+        return has_changes or not self.is_durable
 
     def notice_change(self) -> None:
         """Note that the folder has changed, so that `is_syncing` is true until it is scanned again."""
@@ -236,6 +239,7 @@ class Workspace:
         Args:
             checkpoint: Record any changes in the log even if the last checkpoint is recent.
         """
+        await self.buffers.flush()  # at once, because another sync may be waiting for the network
         async with self._lock:
             try:
                 await self._record_changes()
@@ -291,6 +295,16 @@ class Workspace:
             digest = (await asyncio.to_thread(hashlib.sha256, data)).digest()
             await asyncio.to_thread(self.folder.write, FileEntry(name, len(data), digest), data, None)
         return path
+
+    async def delete_file(self, name: str) -> bytes:
+        """Delete a file from the open folder, and return its content."""
+        await self.buffers.forget(name)
+        path = self.folder.path / name
+        data = await asyncio.to_thread(read_limited, path, self.row.content.max_bytes)
+        digest = (await asyncio.to_thread(hashlib.sha256, data)).digest()
+        await asyncio.to_thread(self.folder.remove, FileEntry(name, len(data), digest))
+        await self.sync()
+        return data
 
     async def _checkpoint_current_version(self) -> None:
         await self.open()
@@ -361,6 +375,7 @@ class Workspace:
 
     async def _record_changes(self) -> None:
         """Upload changed files to the local node. One that cannot be read keeps its previous version."""
+        await self.buffers.flush()
         files = self.state.by_name
         noticed = self._changes_noticed
         listing = await asyncio.to_thread(self.folder.scan, self.row.content, files)

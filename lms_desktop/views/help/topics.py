@@ -16,6 +16,7 @@ PAGE_TOPICS = {
     "quiz_review": "guides/student.md#take-a-quiz-or-an-exam",
     "assignment.discussion": "guides/student.md#take-part-in-a-discussion",
     "attachments": "guides/student.md#work-on-an-assignment",
+    "code": "guides/student.md#write-a-program",
     "version": "guides/student.md#check-that-your-work-arrived",
     "script": "guides/student.md#see-a-test-on-paper",
     "grades": "guides/student.md#view-grades-and-feedback",

@@ -1,6 +1,5 @@
-"""A student's Run and Run tests buttons."""
+"""The Run and Run tests buttons above a student's submitted version."""
 
-from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.code_tests import CodeTestSuite, is_program
@@ -17,13 +16,7 @@ from lms_desktop.views.widgets.common import button, hbox
 
 
 class CodeButtons(QWidget):
-    """The Run and Run tests buttons, for the program that `read_files` returns.
-
-    Emits `tested(passed, total)` after a test run, and `loaded` once `has_tests` is known.
-    """
-
-    tested = Signal(int, int)
-    loaded = Signal()
+    """The Run and Run tests buttons, for the program that `read_files` returns."""
 
     def __init__(self, page: Page, assignment: int, read_files: ProgramReader) -> None:
         super().__init__()
@@ -37,11 +30,6 @@ class CodeButtons(QWidget):
         self._run_button.hide()
         self._test_button.hide()
 
-    @property
-    def has_tests(self) -> bool:
-        """Whether the assignment has tests that the student can run."""
-        return self._suite.has_tests
-
     def set_file_names(self, names: list[str]) -> None:
         """Offer Run if any of these files is a Python program."""
         self._run_button.setVisible(any(map(is_program, names)))
@@ -52,8 +40,7 @@ class CodeButtons(QWidget):
 
     async def _load(self, course: int) -> None:
         self._suite = await load_suite(self._page.session, course=course, assignment=self._assignment)
-        self._test_button.setVisible(self.has_tests)
-        self.loaded.emit()
+        self._test_button.setVisible(self._suite.has_tests)
 
     async def _read(self) -> ProgramFiles:
         files = await self._read_files()
@@ -70,7 +57,6 @@ class CodeButtons(QWidget):
         ask.clicked.connect(lambda: dialog.tasks.start(self._ask(dialog), key="ask"))
         dialog.results.table.row_selected.connect(lambda row: ask.setEnabled(bool(row and not row.passed)))
         dialog.footer.insertWidget(0, ask)
-        dialog.tested.connect(self.tested)
         dialog.open()
 
     async def _ask(self, dialog: RunTestsDialog) -> None:

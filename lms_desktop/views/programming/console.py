@@ -42,6 +42,10 @@ class OutputView(QTextBrowser):
         self.document().setMaximumBlockCount(_MAX_LINES)
         self.anchorClicked.connect(lambda url: self.line_chosen.emit(*self.frames[int(url.path())]))
 
+    def clear(self) -> None:
+        super().clear()
+        self.frames.clear()
+
     def write(self, text: str, colour: str = "text", background: str = "") -> None:
         """Append text in colours of the palette."""
         style = QTextCharFormat()

@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 from difflib import SequenceMatcher
 
-from PySide6.QtCore import Signal
 from PySide6.QtGui import QTextCursor
 from PySide6.QtWidgets import QProgressBar, QSizePolicy, QWidget
 
@@ -37,39 +36,43 @@ _MAX_LINE_CHARS = 2_000
 
 
 class CaseResultsView(QWidget):
-    """A list of results, and the details of the selected one."""
+    """A list of results, and the details of the selected one. `is_compact` suits the pane below an editor."""
 
-    def __init__(self, area: str) -> None:
+    def __init__(self, area: str, *, is_compact: bool = False) -> None:
         super().__init__()
+        self._is_compact = is_compact
         columns: list[Column[CaseResult]] = [
             Column(_("Test"), lambda row: row.title, tip=lambda row: row.name),
             Column(
                 _("Result"),
                 lambda row: _(_LABELS[row.status]),
-                width=130,
+                width=110 if is_compact else 130,
                 tone=lambda row: _TONES.get(row.status, "danger"),
             ),
         ]
         self.table = Table(
             f"{area}.results", _("Test results"), columns, identity=lambda row: row.name, sortable=False
         )
-        self.table.setMinimumWidth(340)
+        self.table.setMinimumWidth(200 if is_compact else 340)
+        self.table.horizontalHeader().setHidden(is_compact)
         self.table.row_selected.connect(self._show)
         self._input = OutputView(f"{area}.input", _("Input"))
         self._expected = OutputView(f"{area}.expected", _("Expected output"))
         self._actual = OutputView(f"{area}.actual", _("Actual output"))
-        self._message = OutputView(f"{area}.message", _("Details"))
-        self._views = (self._input, self._expected, self._actual, self._message)
-        *fields, self._details = (form_field(view.accessibleName(), view) for view in self._views)
+        self.details = OutputView(f"{area}.message", _("Details"))
+        self._views = (self._input, self._expected, self._actual, self.details)
+        *fields, self._details_field = (form_field(view.accessibleName(), view) for view in self._views)
+        for view in self._views:
+            view.setMinimumSize(60, 40)
         fields[0].setMaximumWidth(160)
         self._comparison = wrap_layout(hbox(*fields))
-        layout = hbox(self.table, vbox(self._comparison, self._details), gap=16)
+        layout = hbox(self.table, vbox(self._comparison, self._details_field), gap=16)
         layout.setStretch(0, 2)
         layout.setStretch(1, 3)
         self.setLayout(layout)
         # The panes scroll, so they shrink rather than make the dialog scroll too.
         self.setSizePolicy(QSizePolicy.Policy.Preferred, QSizePolicy.Policy.Ignored)
-        self.setMinimumHeight(200)
+        self.setMinimumHeight(90 if is_compact else 200)
         self._show(None)
 
     def set_results(self, results: Sequence[CaseResult]) -> None:
@@ -83,10 +86,12 @@ class CaseResultsView(QWidget):
         for view in self._views:
             view.clear()
         is_unit = result is not None and result.case.kind is CaseKind.UNIT
-        self._comparison.setVisible(not is_unit)
-        self._details.setVisible(is_unit or bool(result and result.message))
+        has_crashed = result is not None and result.status is CaseStatus.ERROR
+        # There is room for only one of the two, and a traceback says more than the missing output.
+        self._comparison.setVisible(not is_unit and not (self._is_compact and has_crashed))
+        self._details_field.setVisible(is_unit or bool(result and result.message))
         if result is not None:
-            self._message.write(result.message or _(_LABELS[result.status]))
+            self.details.write(result.message or _(_LABELS[result.status]))
             if not is_unit:
                 self._input.write(result.case.text[:_MAX_INPUT_CHARS])
                 expected, actual = map(normalize_output, (result.case.expected, result.output))
@@ -122,9 +127,7 @@ class CaseResultsView(QWidget):
 
 
 class RunTestsDialog(Dialog):
-    """Runs a test suite on one program as soon as it opens, and emits `tested(passed, total)`."""
-
-    tested = Signal(int, int)
+    """Runs a test suite on one program as soon as it opens."""
 
     def __init__(
         self, parent: QWidget, messages: Notifier, read: ProgramReader, suite: CodeTestSuite
@@ -159,7 +162,6 @@ class RunTestsDialog(Dialog):
             format_pass_count(results), "success" if passed == len(results) else "warning"
         )
         self.results.set_results(results)
-        self.tested.emit(passed, len(results))
 
     def _on_error(self, error: Exception) -> bool:
         self._progress.hide()

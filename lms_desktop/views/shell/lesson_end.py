@@ -106,7 +106,7 @@ class LessonEndWatcher(QObject):
         workspaces = self._context.workspaces
         await workspaces.flush()
         reminders = await load_reminders(self._session, workspaces.opened)
-        if reminders.open_files:
+        if reminders.open_files or any(workspace.buffers.errors for workspace in workspaces.opened):
             return False
         if is_reset_at_boot() and reminders.has_work and not reminders.is_synced:
             return False

@@ -95,13 +95,16 @@ async def load_reminders(session: Session, workspaces: Sequence[Workspace]) -> R
         secret_files = await asyncio.to_thread(
             list_secret_files, session.user_data, is_administrator=is_administrator
         )
+    unwritten = {name: error for each in workspaces for name, error in each.buffers.errors.items()}
+    problems = {reason for workspace in workspaces for reason in workspace.listing.problems.values()}
+    problems.update(f"{name}: {error.message}" for name, error in unwritten.items())
     return Reminders(
         assignments,
         sorted(path.name for path in still_open),
-        [file.name for file in edited if file.needs_reminder and file.path not in still_open],
+        [*unwritten, *(file.name for file in edited if file.needs_reminder and file.path not in still_open)],
         any(file.needs_reminder and folders.isdisjoint(file.path.parents) for file in edited),
-        sorted({reason for workspace in workspaces for reason in workspace.listing.problems.values()}),
-        is_synced and not still_open and not any(file.needs_reminder for file in edited),
+        sorted(problems),
+        is_synced and not (still_open or unwritten) and not any(file.needs_reminder for file in edited),
         secret_files,
     )
 

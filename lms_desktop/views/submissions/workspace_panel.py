@@ -10,17 +10,19 @@ from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QProgressBar, QWidget
 from shiboken6 import isValid
 
+from lms_desktop.assessment.code_tests import is_program
 from lms_desktop.client.courses.file_requirements import requires_code
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.programming.suites import load_suite
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
 from lms_desktop.client.submissions.submit import PreparedSubmission, empty_selection
 from lms_desktop.client.workspaces import import_export
 from lms_desktop.client.workspaces.presence import PresenceReporter
+from lms_desktop.client.workspaces.status_messages import describe_problems
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.views.programming.code_buttons import CodeButtons
-from lms_desktop.views.screen.page import Page
+from lms_desktop.views.screen.page import Page, Route
 from lms_desktop.views.submissions.quarantine_dialog import QuarantineDialog
 from lms_desktop.views.submissions.workspace_dialogs import WorkspaceFilesDialog, WorkspaceHistoryDialog
 from lms_desktop.views.viewer.file_actions import show_folder
@@ -42,8 +44,24 @@ from lms_desktop.views.widgets.dialogs import choose_folder, set_default_folder
 from lms_desktop.views.widgets.layouts import FlowLayout
 
 
+class WorkspaceSubmitRequest:
+    """As a `Route.item`, asks the assignment's page to submit the workspace.
+
+    It counts once, because Back and unlocking open the same route again.
+    """
+
+    def __init__(self) -> None:
+        self._is_taken = False
+
+    def take(self) -> bool:
+        """Return True the first time."""
+        was_taken = self._is_taken
+        self._is_taken = True
+        return not was_taken
+
+
 class WorkspacePanel(QWidget):
-    """Starts, opens, runs and submits a workspace. `on_submit` gets the files and whether to review them.
+    """Starts, opens and submits a workspace. `on_submit` gets the files and whether to review them.
 
     Attributes:
         is_preferred: The workspace is the way to submit, because it is in use or has Python starter files.
@@ -65,12 +83,14 @@ class WorkspacePanel(QWidget):
         self._reporter: PresenceReporter
         self._is_leading = self._is_loaded = self._exists = self._can_submit = False
         self._has_submitted = False
+        self._has_tests = False
         self._submitted: PreparedSubmission | None = None
         self._unsubmitted = Banner()
         self._task: asyncio.Task[Any] | None = None
         introduction = _(
             "Open a folder for this assignment. What you save there follows you to any computer."
         )
+        self._edit = button(_("Start &working"), "workspace.edit", on_click=self._open_editor)
         self._open = button(
             _("Start &working"),
             "workspace.open",
@@ -79,7 +99,7 @@ class WorkspacePanel(QWidget):
         self._submit = button(
             _("Submit workspace"),
             "workspace.submit",
-            on_click=lambda: self._start(self._submit_files),
+            on_click=self.submit,
         )
         self._offer = button(
             _("Start a &workspace"),
@@ -100,6 +120,7 @@ class WorkspacePanel(QWidget):
             "workspace",
             (
                 ("start", "open", _("Start a &workspace"), lambda: self._start(self._open_folder)),
+                ("editor", "code", _("Write a Python program"), self._open_editor),
                 ("files", "file", _("Files ..."), lambda: self._start(self._show_files)),
                 ("history", "history", _("Earlier versions ..."), lambda: self._start(self._show_history)),
                 (
@@ -129,17 +150,14 @@ class WorkspacePanel(QWidget):
         self._bar = named(QProgressBar(textVisible=False), "workspace.progress", _("Progress"))
         cancel = button(_("Cancel"), "workspace.cancel", on_click=lambda: self._task and self._task.cancel())
         self._progress = wrap_layout(hbox(self._bar, cancel, stretch=0))
-        self._code = CodeButtons(page, assignment, self.read_files)
-        self._code.tested.connect(self.report_tests)
-        self._code.loaded.connect(self.update_status)
         self._title = label(_("Workspace"), "strong")
         self._notice = label("", "small", wrap=True)
         self._inline_notice = label("", "small", wrap=True)
         heading = vbox(self._title, hbox(self._offer, None), self._inline_notice, gap=0)
         header = hbox(heading, self._hand, self._more, stretch=0)
         self.notices = (self._quarantined, self._warning, self._unsubmitted, self._queued)
-        actions = FlowLayout(self._open, self._submit, first_at_left=True), hbox(self._code, None)
-        self.setLayout(vbox(divider(), header, self._status, *actions, self._progress, self._notice))
+        actions = FlowLayout(self._edit, self._open, self._submit, first_at_left=True)
+        self.setLayout(vbox(divider(), header, self._status, actions, self._progress, self._notice))
         for widget in (
             self._title,
             self._inline_notice,
@@ -148,7 +166,7 @@ class WorkspacePanel(QWidget):
             self._offer,
             self._progress,
             self._submit,
-            self._code,
+            self._edit,
         ):
             widget.hide()
 
@@ -157,11 +175,16 @@ class WorkspacePanel(QWidget):
         self.workspace, self._reporter = self._page.context.workspaces.attend(details.row)
         self._can_submit = details.deadline.accepts_submissions
         self._has_submitted = details.current_version is not None
-        self._code.refresh(details.row.course)
+        self._page.tasks.start(self._find_tests(details.row.course), key="tests")
         if not self._is_loaded or self.workspace.warning:
             self._is_loaded = True
             self._page.tasks.start(self._find_earlier_work(), key="workspace_earlier")
         self._page.tasks.start(self._load_submitted(details), key="workspace_submitted")
+        self.update_status()
+
+    async def _find_tests(self, course: int) -> None:
+        suite = await load_suite(self._page.session, course=course, assignment=self._assignment)
+        self._has_tests = suite.has_tests
         self.update_status()
 
     async def _load_submitted(self, details: AssignmentDetails) -> None:
@@ -192,20 +215,33 @@ class WorkspacePanel(QWidget):
         else:
             action = _("Start &working")
             status = self._status.text()
-        relabel(self._open, action)
+            if self._is_program:
+                status = _("Write and run your program here. It follows you to any computer.")
+        relabel(self._edit, _("Continue &working") if is_started else _("Start &working"))
+        relabel(self._open, _("Open folder") if self._is_program else action)
         relabel(self._hand, _("Lower hand") if self._reporter.hand else _("Raise hand"))
         self._queued.set_message(
             _("Your hand is raised. You are in the queue for help.") if self._reporter.hand else ""
         )
         self._status.setText(status)
         self._quarantined.set_message(workspace.warning if workspace.quarantined else "", "warning")
-        self._warning.set_message(_warning_text(workspace), "warning")
+        problems = describe_problems(workspace, lists_waiting=True).splitlines()
+        others = [line for line in problems if line != self._quarantined.text()]
+        self._warning.set_message("\n".join(others), "warning")
         self._details.setVisible(workspace.is_open)  # Until then, it has no files to list.
         self._unsubmitted.set_message(_unsubmitted_text(workspace, self._submitted), "warning")
         self._submit.setVisible(is_started and self._can_submit)
-        self._code.set_file_names(list(workspace.listing.files))
-        self._code.setVisible(is_started)
         self._update_prominence(is_started=is_started)
+
+    @property
+    def _is_program(self) -> bool:
+        """Whether the assignment asks for a program that the app can run, or the student has written one."""
+        content = self.workspace.row.content
+        names = [file.name for file in content.files.files] if content.files is not None else []
+        has_program = any(map(is_program, [*names, *self.workspace.listing.files]))
+        return content.expects_work and (
+            has_program or self._has_tests or requires_code(content.required_files)
+        )
 
     def _update_prominence(self, *, is_started: bool) -> None:
         """Decide how much of the panel shows, and whether it has the page's primary action."""
@@ -213,13 +249,14 @@ class WorkspacePanel(QWidget):
         has_code = content.files is not None and any(
             file.name.endswith(".py") for file in content.files.files
         )
-        is_preferred = content.kind.takes_files and (is_started or has_code)
-        has_program = has_code or self._code.has_tests or requires_code(content.required_files)
-        is_program = content.expects_work and has_program
-        self._show_folder_controls(is_expanded=is_started or is_program)
+        is_preferred = content.kind.takes_files and (is_started or has_code or self._has_tests)
+        uses_editor = self._is_program
+        self._show_folder_controls(is_expanded=is_started or uses_editor)
+        self._edit.setVisible(uses_editor)
         is_primary = self._is_leading and is_preferred
-        restyle(self._open, kind="primary" if is_primary and not is_started else "")
-        restyle(self._submit, kind="primary" if is_primary else "")
+        restyle(self._edit, kind="primary" if is_primary else "")
+        restyle(self._open, kind="primary" if is_primary and not (is_started or uses_editor) else "")
+        restyle(self._submit, kind="primary" if is_primary and not uses_editor else "")
         if is_preferred != self.is_preferred:
             self.is_preferred = is_preferred
             self.preferred.emit()
@@ -243,7 +280,8 @@ class WorkspacePanel(QWidget):
         has_link = is_offered and content.files is not None and not is_one_row
         for widget in (self._open, self._status):
             widget.setVisible(is_expanded)
-        start, *others = self._more.menu().actions()
+        start, editor, *others = self._more.menu().actions()
+        editor.setVisible(content.kind.takes_files and not self._is_program)
         start.setVisible(is_offered)
         for action in others:
             action.setVisible(is_expanded)
@@ -257,7 +295,7 @@ class WorkspacePanel(QWidget):
         self._inline_notice.setVisible(is_one_row)
 
     def _privacy_notice(self, *, is_expanded: bool) -> str:
-        if self._code.has_tests:
+        if self._has_tests:
             return _(
                 "Course staff can see that you are here and how many tests you pass, and can collect these "
                 "files. They cannot see your screen."
@@ -269,16 +307,13 @@ class WorkspacePanel(QWidget):
             )
         return _("Course staff can see that you are here. They cannot see your screen.")
 
-    async def read_files(self) -> dict[str, bytes]:
-        """Return the files as they are on disk now, by relative POSIX path."""
-        files = await import_export.read_files(self.workspace)
-        self._page.context.workspaces.wake(self._assignment)
-        return files
+    def submit(self) -> None:
+        """Submit the folder's files, if the assignment still takes work."""
+        if self._can_submit:
+            self._start(self._submit_files)
 
-    def report_tests(self, passed: int, total: int) -> None:
-        """Show the result of a test run in the staff's live view."""
-        self._reporter.tests = passed, total
-        self._page.context.workspaces.wake(self._assignment)
+    def _open_editor(self) -> None:
+        self._page.context.navigate(Route("code", self._assignment, self.workspace.row.content.title))
 
     def _start(self, action: Callable[[], Coroutine[Any, Any, None]]) -> None:
         async def run() -> None:
@@ -386,17 +421,3 @@ def _unsubmitted_text(workspace: Workspace, submitted: PreparedSubmission | None
     ]
     text = _("Changed since you submitted: {names}. Submit again to include the changes.")
     return text.format(names=summarize_names(names)) if names else ""
-
-
-def _warning_text(workspace: Workspace) -> str:
-    lines = list(dict.fromkeys(["" if workspace.quarantined else workspace.warning, workspace.error]))
-    if unsynced := workspace.unsynced:
-        lines.append(_("Not synced: {names}.").format(names=summarize_names(list(unsynced))))
-    if workspace.archive_notice:
-        lines.append(workspace.archive_notice)
-    elif not workspace.is_complete:
-        lines.append(_("Some files are on a computer that is off. Turn it on, then open the folder again."))
-    if conflicts := workspace.conflicts:
-        text = _("A file was changed in two places. Copy what you need from {names}, then delete it.")
-        lines.append(text.format(names=summarize_names(conflicts)))
-    return "\n".join(filter(None, lines))

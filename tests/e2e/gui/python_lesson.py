@@ -40,6 +40,7 @@ async def edit(student: GuiDriver, expected: str, source: str) -> None:
     script.write_text(source)
     await eventually(lambda: workspace.state != before and workspace.is_durable, "the save to sync")
     await student.settle()
+    await student.click("workspace.edit")
     await student.click("code.test")
 
 
@@ -58,7 +59,7 @@ async def teach(school: DemoSchool) -> None:
     mia = await sit_down(school, "E", "mia")
     await edit(mia, STARTER, SUBMISSIONS[0])
     await mia.wait_for_text("2 of 3 tests passed")
-    await mia.click("tests.ask")
+    await mia.click("code.ask")
     await mia.find("ask.attachment")
     await mia.activate()
     await mia.settle()
@@ -74,7 +75,6 @@ async def teach(school: DemoSchool) -> None:
     mia = await sit_down(school, "D", "mia")
     await edit(mia, SUBMISSIONS[0], SOLUTION)
     await mia.wait_for_text("3 of 3 tests passed")
-    await mia.click("tests.cancel")
     print("continued at another computer", flush=True)
 
     omar = await sit_down(school, "A", "omar")

@@ -10,6 +10,7 @@ import pytest
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.workspaces.import_export import read_files
 from tests.e2e.lab import sign_in
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import OpenApp
@@ -25,7 +26,10 @@ def test_an_essay_offers_a_workspace_only_in_a_menu(open_app: OpenApp, opened: l
     navigate(zofia, "assignment", assignment)
     assert not any(offer.isVisible() for offer in zofia.page.findChildren(QWidget, "workspace.open"))
     menu = zofia.find("workspace.more").menu()
-    assert [action.objectName() for action in menu.actions() if action.isVisible()] == ["workspace.start"]
+    assert [action.objectName() for action in menu.actions() if action.isVisible()] == [
+        "workspace.start",
+        "workspace.editor",
+    ]
     assert opened == [start_working(zofia, assignment)]
     assert zofia.find("workspace.open").text() == "Open folder"
 
@@ -45,14 +49,14 @@ def test_work_follows_the_student_and_is_submitted_in_one_click(
     navigate(zofia, "assignment", assignment)
     zofia.press("workspace.submit")
     zofia.wait_for_text("RECEIPT")
-    assert zofia.run(zofia.page.workspace_panel.read_files()) == {"main.py": b"print(1)"}
+    assert zofia.run(read_files(zofia.page.workspace_panel.workspace)) == {"main.py": b"print(1)"}
     zofia.choose_menu_item("workspace.more", "workspace.history")
     table = zofia.dialog("workspace_history").table
     zofia.wait_until(lambda: table.rows.index(0, 1).data() == "main.py")
     table.selectRow(1)
     zofia.press("workspace_history.ok")
     zofia.wait_until_closed("workspace_history")
-    assert zofia.run(zofia.page.workspace_panel.read_files()) == {"main.py": b"content"}
+    assert zofia.run(read_files(zofia.page.workspace_panel.workspace)) == {"main.py": b"content"}
 
 
 def test_student_is_told_when_access_is_restored(open_app: OpenApp, opened: list[Path]) -> None:
@@ -220,7 +224,8 @@ def test_staff_follow_the_class_and_collect_with_names_hidden(open_app: OpenApp,
     assignment = publish(zofia)
     folder = start_working(zofia, assignment)
     zofia.press("workspace.hand")
-    zofia.page.workspace_panel.report_tests(2, 5)
+    zofia.page.workspace_panel._reporter.tests = 2, 5
+    zofia.page.context.workspaces.wake(assignment)
     write(folder / "main.py")
     zofia.wait_for_text("last saved")
     omar = open_app("B").sign_in("omar")

@@ -1,0 +1,314 @@
+"""The page on which a student writes, runs and tests a program beside its instructions."""
+
+from typing import NamedTuple
+
+from PySide6.QtCore import Qt, QTimer
+from PySide6.QtGui import QGuiApplication
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.assessment.code_tests import is_program
+from lms_desktop.client.courses.versions import get_stored_files
+from lms_desktop.client.programming.running import check_program, choose_first_file
+from lms_desktop.client.programming.suites import load_suite
+from lms_desktop.client.submissions.form_labels import SEE_ATTACHMENTS
+from lms_desktop.client.submissions.student_assignment import AssignmentDetails, load_assignment_details
+from lms_desktop.client.workspaces import import_export
+from lms_desktop.client.workspaces.presence import PresenceReporter
+from lms_desktop.client.workspaces.status_messages import describe_problems, describe_saving
+from lms_desktop.client.workspaces.workspace import Workspace
+from lms_desktop.i18n import N_, _
+from lms_desktop.sandbox.process import ProgramFiles
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.programming.code_editor import LEAVING_HINT
+from lms_desktop.views.programming.results_pane import ResultsPane
+from lms_desktop.views.programming.source_pane import SourcePane
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.submissions.workspace_dialogs import WorkspaceHistoryDialog
+from lms_desktop.views.submissions.workspace_panel import WorkspaceSubmitRequest
+from lms_desktop.views.viewer.content_label import ContentLabel
+from lms_desktop.views.viewer.file_actions import show_folder
+from lms_desktop.views.widgets.common import (
+    Banner,
+    ElidedLabel,
+    ScrollPage,
+    attach_menu,
+    button,
+    hbox,
+    icon_button,
+    label,
+    make_splitter,
+    relabel,
+    shortcut,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.notice_area import ContentWithNotices, critical
+
+STATUS_DELAY_MS = 1_000  # after typing, by when the file has been written or has failed
+
+
+class CaretPlace(NamedTuple):
+    """Where the student was typing, so that Back and unlocking return there."""
+
+    name: str
+    position: int
+
+
+class CodePage(Page):
+    """Edits the workspace of the assignment `route.key`. `route.item` may be a `CaretPlace`."""
+
+    reload_on = Changes.ASSIGNMENTS | Changes.SUBMISSIONS
+    needs_full_width = True
+    shortcut_help = (
+        ("Ctrl+R", N_("Run")),
+        ("Ctrl+T", N_("Run tests")),
+        ("Ctrl+F2", N_("Stop the program")),
+        ("Ctrl+Z / Ctrl+Shift+Z", N_("Undo or redo")),
+        ("Tab / Shift+Tab", N_("Indent or unindent")),
+        (N_("Esc, Tab"), N_("Leave the editor")),
+    )
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self.assignment_id = route.key
+        self.workspace: Workspace
+        self._reporter: PresenceReporter
+        self._route = route
+        self._details: AssignmentDetails | None = None
+        self.source = SourcePane(self)
+        self.source.edited.connect(self._on_edited)
+        self.source.moved.connect(self._on_moved)
+        self.results = ResultsPane(self, self._read_program)
+        self.results.line_chosen.connect(self._show_line)
+        self.results.tested.connect(self._report_tests)
+        self.results.running_changed.connect(self._on_running_changed)
+        self._problems = Banner()
+        self._closed = Banner()
+        self._saving = label("", "small")
+        self._position = label("", "small")
+        self._status_timer = QTimer(self, singleShot=True, interval=STATUS_DELAY_MS)
+        self._status_timer.timeout.connect(self._show_status)
+        footer = hbox(self._saving, ElidedLabel(_(LEAVING_HINT), "small"), None, self._position, gap=16)
+        writing = wrap_layout(vbox(self._build_toolbar(), self.source, footer, gap=4, stretch=1))
+        work = make_splitter(
+            "code.rows", _("Code and output"), writing, self.results, sizes=[620, 380], gap=8
+        )
+        work.setOrientation(Qt.Orientation.Vertical)
+        columns = make_splitter(
+            "code.columns", _("Instructions and code"), self._build_task(), work, sizes=[290, 710], gap=16
+        )
+        content = wrap_layout(vbox(columns, margins=(20, 10, 16, 10)))
+        self.set_content(ContentWithNotices(content, critical(self._problems), self._closed))
+        shortcut(self, "Ctrl+R", self._run.click)
+        shortcut(self, "Ctrl+T", lambda: self._test.isVisible() and self._test.click())
+        shortcut(self, "Ctrl+F2", self.results.stop)
+        shortcut(self, "Ctrl+S", lambda: self.tasks.start(self._save(), key="save"))
+        self.loaded.connect(self.source.focus_editor)
+        QGuiApplication.instance().applicationStateChanged.connect(self._on_application_state)
+
+    def _build_task(self) -> QWidget:
+        self._title = label("", "title", wrap=True)
+        self._title.setMinimumWidth(1)  # or one long word takes the editor's room
+        self._due = label("", "muted", wrap=True)
+        self._instructions = ContentLabel(self.context, 0, "code.instructions", _("Instructions"))
+        self._attachments = button(
+            _("View attachments"), "code.attachments", kind="link", on_click=self._view_attachments
+        )
+        text = ScrollPage(
+            vbox(self._title, self._due, gap=2),
+            self._instructions,
+            hbox(self._attachments, None),
+            None,
+            gap=12,
+            padding=0,
+        )
+        self._hand = button(
+            _("Raise hand"),
+            "code.hand",
+            kind="quiet",
+            icon_name="flag",
+            on_click=lambda: self.tasks.start(self._toggle_hand(), busy=self._hand),
+        )
+        return wrap_layout(vbox(text, hbox(self._hand, None), margins=(0, 4, 0, 0), stretch=0))
+
+    def _build_toolbar(self) -> QWidget:
+        self._run = button(
+            _("Run"),
+            "code.run",
+            kind="primary",
+            icon_name="play",
+            tooltip="Ctrl+R",
+            on_click=lambda: self.results.run(self.source.name),
+        )
+        self._stop = icon_button("stop", "code.stop", _("Stop the program"), self.results.stop)
+        self._stop.setEnabled(False)
+        self._test = button(
+            _("Run tests"),
+            "code.test",
+            icon_name="check-circle",
+            tooltip="Ctrl+T",
+            on_click=self.results.test,
+        )
+        self._submit = button(
+            _("&Submit"),
+            "code.submit",
+            icon_name="send",
+            on_click=lambda: self.tasks.start(self._hand_in(), key="submit"),
+        )
+        more = attach_menu(
+            icon_button("more", "code.more", _("More file actions")),
+            "code",
+            (
+                ("new", "plus", _("New file ..."), self.source.ask_for_new_file),
+                (
+                    "delete",
+                    "close",
+                    _("Delete this file"),
+                    lambda: self.tasks.start(self.source.delete_file()),
+                ),
+                (
+                    "history",
+                    "history",
+                    _("Earlier versions ..."),
+                    lambda: self.tasks.start(self._show_history()),
+                ),
+                ("open", "open", _("Open folder"), lambda: self.tasks.start(self._open_folder())),
+            ),
+        )
+        return wrap_layout(
+            hbox(self.source.chooser, more, None, self._run, self._stop, self._test, self._submit, gap=6)
+        )
+
+    @property
+    def content_course(self) -> int | None:
+        return None if self._details is None else self._details.row.course
+
+    async def load(self) -> None:
+        """Show the assignment, and at first also fetch the student's work from the other computers."""
+        details = await load_assignment_details(self.session, assignment=self._route.key)
+        row = details.row
+        self.workspace, self._reporter = self.context.workspaces.attend(row)
+        self.source.workspace = self.workspace
+        self.results.row = row
+        self.results.suite = await load_suite(self.session, course=row.course, assignment=row.assignment)
+        if not self.is_loaded:
+            await self.workspace.open()
+            self.context.workspaces.wake(row.assignment)
+            await self._show_first_file()
+        self._show_assignment(details)
+        self._show_status()
+        self.refresh_after(details.deadline.status.availability.transitions)
+
+    async def _show_first_file(self) -> None:
+        names = self.workspace.listing.files
+        place = self._route.item
+        if not isinstance(place, CaretPlace) or place.name not in names:
+            required = self.workspace.row.content.required_files
+            place = CaretPlace(choose_first_file(names, self.results.suite, required), 0)
+        await self.source.show_file(place.name)
+        if (editor := self.source.editor) is not None:
+            editor.move_caret(place.position)
+
+    def _show_assignment(self, details: AssignmentDetails) -> None:
+        self._details = details
+        content = details.row.content
+        deadline = details.deadline
+        self._title.setText(content.title)
+        due = _("Due {due_text}.").format(due_text=deadline.due_text)
+        self._due.setText(due if deadline.has_due_date else _("No due date"))
+        attachments = content.files.files if content.files is not None else ()
+        if attachments:
+            self._instructions.set_attachments(get_stored_files(self.session, content))
+        self._instructions.course = details.row.course
+        self._instructions.set_text(content.text or (_(SEE_ATTACHMENTS) if attachments else ""))
+        self._attachments.setVisible(not all(is_program(file.name) for file in attachments))
+        self._test.setVisible(self.results.suite.has_tests)
+        self._submit.setVisible(deadline.accepts_submissions)
+        self._closed.set_message("" if deadline.accepts_submissions else deadline.late_policy_text())
+
+    def on_files_edited(self) -> None:
+        """Follow other programs' changes, and the progress of syncing."""
+        if self.is_loaded:
+            self.source.reload()
+            self._show_status()
+
+    def _on_application_state(self, state: Qt.ApplicationState) -> None:
+        if state is Qt.ApplicationState.ApplicationActive and self.isVisible():
+            self.on_files_edited()  # The student may come from another editor, and type at once.
+
+    def _on_edited(self) -> None:
+        self._show_status()
+        self._status_timer.start()
+
+    def _show_status(self) -> None:
+        self._saving.setText(describe_saving(self.workspace))
+        self._problems.set_message(describe_problems(self.workspace), "warning")
+        relabel(self._hand, _("Lower hand") if self._reporter.hand else _("Raise hand"))
+
+    def _on_moved(self) -> None:
+        editor = self.source.editor
+        if editor is None:
+            self._position.clear()
+            return
+        cursor = editor.textCursor()
+        self._position.setText(_("Line {number}").format(number=cursor.blockNumber() + 1))
+        place = CaretPlace(self.source.name, cursor.position())
+        self.rerouted.emit(Route("code", self._route.key, self._route.title, place))
+
+    def _on_running_changed(self, is_running: bool) -> None:
+        focus = self.focusWidget()
+        if focus is not None and (focus is self._stop or self.results.isAncestorOf(focus)):
+            self.source.focus_editor()
+        self._stop.setEnabled(is_running)
+
+    def _show_line(self, name: str, line: int) -> None:
+        async def show() -> None:
+            await self.source.show_file(name)
+            if (editor := self.source.editor) is not None:
+                editor.show_error_at(line)
+                editor.setFocus()
+
+        self.tasks.start(show(), key="file")
+
+    async def _read_program(self) -> ProgramFiles:
+        files = await import_export.read_files(self.workspace)
+        if self.source.editor is not None:
+            files.setdefault(self.source.name, self.source.editor.code.encode())  # It is still empty.
+        check_program({name: len(data) for name, data in files.items()})
+        self.source.reload()  # What runs is what the student sees.
+        return files
+
+    async def _save(self) -> None:
+        await self.workspace.buffers.save()
+        self._show_status()
+
+    def _report_tests(self, passed: int, total: int) -> None:
+        self._reporter.tests = passed, total
+        self.context.workspaces.wake(self._route.key)
+
+    async def _toggle_hand(self) -> None:
+        await self._reporter.set_hand(not self._reporter.hand)
+        self.context.workspaces.wake(self._route.key)
+        self._show_status()
+
+    async def _hand_in(self) -> None:
+        await self._save()
+        self.context.navigate(
+            Route("assignment", self._route.key, self._route.title, WorkspaceSubmitRequest())
+        )
+
+    async def _show_history(self) -> None:
+        WorkspaceHistoryDialog(self, self.workspace, await self.workspace.history()).open()
+
+    async def _open_folder(self) -> None:
+        await self.workspace.open()
+        show_folder(self.workspace.folder.path)
+
+    def _view_attachments(self) -> None:
+        row = self.workspace.row
+        self.context.navigate(Route("attachments", row.assignment, row.content.title, row.course))
+
+    def close_page(self) -> None:
+        """Stop the program. The workspace writes what was just typed."""
+        self._status_timer.stop()
+        super().close_page()

@@ -1,0 +1,148 @@
+"""The part of the code page that shows a run or the results of the tests."""
+
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any
+
+from PySide6.QtCore import Signal
+from PySide6.QtWidgets import QStackedWidget, QWidget
+
+from lms_desktop.assessment.code_tests import CodeTestSuite, is_program
+from lms_desktop.client.programming.autograding import format_pass_count
+from lms_desktop.client.programming.running import ProgramRunner, choose_script
+from lms_desktop.client.programming.tutor import prepare_error_question, prepare_question
+from lms_desktop.i18n import _
+from lms_desktop.sandbox.messages import RunOutcome
+from lms_desktop.sandbox.process import ProgramFiles
+from lms_desktop.school.courses.assignments import AssignmentRow
+from lms_desktop.views.programming.results import CaseResultsView
+from lms_desktop.views.programming.run_panel import RunPanel
+from lms_desktop.views.screen.page import Page, Route
+from lms_desktop.views.widgets.common import Banner, button, hbox, vbox
+from lms_desktop.views.widgets.notifications import describe_error
+from lms_desktop.views.widgets.screen_reader import announce
+
+
+class ResultsPane(QWidget):
+    """Runs the program that `read_files` returns, one run at a time. The page sets `suite` and `row`.
+
+    Emits `line_chosen(file, line)` for an error's place, `tested(passed, total)`, and `running_changed`.
+    """
+
+    line_chosen = Signal(str, int)
+    tested = Signal(int, int)
+    running_changed = Signal(bool)
+
+    def __init__(self, page: Page, read_files: Callable[[], Awaitable[ProgramFiles]]) -> None:
+        super().__init__()
+        self.suite = CodeTestSuite()
+        self.row: AssignmentRow
+        self._page = page
+        self._read_files = read_files
+        self._files: ProgramFiles = {}
+        self._script = ""
+        self._ask = button(
+            _("&Ask the tutor"),
+            "code.ask",
+            kind="link",
+            icon_name="tutor",
+            on_click=lambda: page.tasks.start(self._ask_tutor(), key="ask"),
+        )
+        self._status = Banner(_("Choose Run to see what your program does."), "accent", self._ask)
+        self._status.layout().setContentsMargins(10, 2, 10, 2)
+        self._status.setMinimumHeight(self._ask.sizeHint().height() + 8)
+        self._console = RunPanel(self._status)
+        self._console.output.line_chosen.connect(self.line_chosen)
+        self._console.drawing.setMinimumHeight(0)
+        self._run_view = QWidget()
+        self._run_view.setLayout(hbox(self._console, self._console.drawing))
+        for index in range(2):
+            self._run_view.layout().setStretch(index, 1)
+        self._results = CaseResultsView("tests", is_compact=True)
+        self._results.details.line_chosen.connect(self.line_chosen)
+        self._results.table.row_selected.connect(
+            lambda row: self._ask.setVisible(bool(row and not row.passed))
+        )
+        self._stack = QStackedWidget()
+        self._stack.addWidget(self._run_view)
+        self._stack.addWidget(self._results)
+        self.setLayout(vbox(self._status, self._stack, gap=6, stretch=1))
+        self._ask.hide()
+        self._console.input_row.hide()
+
+    def run(self, shown_file: str) -> None:
+        """Run the file that the student is looking at, or else the assignment's program."""
+        self._start(self._run(shown_file), self._run_view)
+
+    def test(self) -> None:
+        """Run the assignment's visible tests."""
+        self._start(self._test(), self._results)
+
+    def stop(self) -> None:
+        """End the run, if there is one."""
+        if self._page.tasks.is_running("run"):
+            self._page.tasks.cancel_key("run")
+            self._console.show_end(_("You stopped the program."), "warning")
+            self._finish()
+
+    def _start(self, work: Coroutine[Any, Any, None], view: QWidget) -> None:
+        self._console.clear()
+        self._results.set_results(())
+        self._ask.hide()
+        self._stack.setCurrentWidget(view)
+        self._status.set_message(_("Running ..."))
+        self.running_changed.emit(True)
+        self._page.tasks.start(work, key="run", on_error=self._show_error)
+
+    def _finish(self) -> None:
+        self.running_changed.emit(False)  # The page takes the focus from the input field before that hides.
+        self._console.input_row.hide()
+
+    async def _read(self, shown_file: str) -> None:
+        self._files = await self._read_files()
+        is_runnable = shown_file in self._files and is_program(shown_file)
+        self._script = shown_file if is_runnable else choose_script(self._files, self.suite.script)
+
+    async def _run(self, shown_file: str) -> None:
+        await self._read(shown_file)
+        outcome = await self._console.run(self._files, self._script, self.suite)
+        self._finish()
+        output = self._console.output
+        announce(self, "\n".join((self._status.text(), *output.toPlainText().splitlines()[-3:])))
+        self._ask.setVisible(outcome is RunOutcome.ERROR)
+        if outcome is not RunOutcome.OK and output.frames:
+            self.line_chosen.emit(*output.frames[-1])
+
+    async def _test(self) -> None:
+        await self._read("")
+        with ProgramRunner(self.suite, self._status.set_message) as runner:
+            results = await runner.test(self._files)
+        passed = sum(result.passed for result in results)
+        self._status.set_message(
+            format_pass_count(results), "success" if passed == len(results) else "warning"
+        )
+        if passed == len(results):
+            announce(self, self._status.text())  # A banner speaks only warnings.
+        self._results.details.files = self._files
+        self._results.set_results(results)
+        self._finish()
+        self.tested.emit(passed, len(results))
+
+    def _show_error(self, error: Exception) -> bool:
+        message = describe_error(error)
+        self._console.show_end(f"{message.text} {message.hint}".strip(), "danger")
+        self._finish()
+        return not message.details
+
+    async def _ask_tutor(self) -> None:
+        session = self._page.session
+        row = self.row
+        if self._stack.currentWidget() is self._run_view:
+            frames = self._console.output.frames
+            source = self._files[frames[-1][0] if frames else self._script]
+            await prepare_error_question(
+                session, self._console.errors, source, course=row.course, assignment=row.assignment
+            )
+        elif (result := self._results.table.selected_row()) is not None:
+            source = self._files[self._script]
+            await prepare_question(session, result, source, course=row.course, assignment=row.assignment)
+        self._page.context.navigate(Route("ask", row.course, row.content.title, row.assignment))

@@ -1,0 +1,140 @@
+"""The part of the code page that chooses, edits, creates and deletes a workspace's files."""
+
+from PySide6.QtCore import QSignalBlocker, Signal
+from PySide6.QtWidgets import QStackedWidget, QWidget
+
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError
+from lms_desktop.client.workspaces.workspace import Workspace
+from lms_desktop.i18n import _
+from lms_desktop.views.programming.code_editor import CodeEditor
+from lms_desktop.views.screen.page import Page
+from lms_desktop.views.viewer.file_actions import show_folder
+from lms_desktop.views.widgets.common import EmptyState, button, vbox
+from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.notifications import ToastAction
+
+MAX_NAME_CHARS = 100
+
+
+class SourcePane(QWidget):
+    """Shows one file at a time. Each keeps its own undo history. The page lays out `chooser`.
+
+    Emits `edited` after typing, and `moved` when the file or the caret's position has changed.
+
+    Attributes:
+        name: The file that is shown. It need not exist before the student types in it.
+    """
+
+    edited = Signal()
+    moved = Signal()
+
+    def __init__(self, page: Page) -> None:
+        super().__init__()
+        self.name = ""
+        self.workspace: Workspace
+        self._page = page
+        self._editors: dict[str, CodeEditor] = {}
+        self.chooser = DropDown("code.file", _("File"))
+        self.chooser.elide_to(12)
+        self.chooser.textActivated.connect(lambda name: page.tasks.start(self.show_file(name), key="file"))
+        open_folder = button(
+            _("Open folder"), "code.folder", on_click=lambda: show_folder(self.workspace.folder.path)
+        )
+        self._refusal = EmptyState("file", "", " ", open_folder)
+        self._stack = QStackedWidget()
+        self._stack.addWidget(self._refusal)
+        self.setLayout(vbox(self._stack))
+
+    @property
+    def editor(self) -> CodeEditor | None:
+        """The editor of the file that is shown, unless that cannot be edited."""
+        widget = self._stack.currentWidget()
+        return widget if isinstance(widget, CodeEditor) else None
+
+    def focus_editor(self) -> None:
+        """Let the student go on typing."""
+        (self.editor or self.chooser).setFocus()
+
+    async def show_file(self, name: str) -> None:
+        """Show a file as it is on disk now, or as the student has just changed it here."""
+        try:
+            buffer = await self.workspace.buffers.load(name)
+        except (InvalidInputError, InvalidFileError) as error:
+            self._refusal.set_heading("file", error.message)
+            self._refusal.message.setText(error.hint)
+            self._stack.setCurrentWidget(self._refusal)
+        else:
+            if name not in self._editors:
+                self._add_editor(name, buffer.text)
+            self._editors[name].show_text(buffer.text)
+            self._stack.setCurrentWidget(self._editors[name])
+        self.name = name
+        self._list_files()
+        self.moved.emit()
+
+    def reload(self) -> None:
+        """Show what other programs have changed."""
+        tasks = self._page.tasks
+        if self.name:
+            tasks.start(self._reload(), key="reload")
+
+    async def _reload(self) -> None:
+        await self._page.tasks.wait_for("file")
+        self._page.tasks.start(self.show_file(self.name), key="file")
+
+    def _add_editor(self, name: str, text: str) -> None:
+        def on_edited(text: str) -> None:
+            self.workspace.buffers.edit(name, text)
+            self.edited.emit()
+
+        editor = CodeEditor(name, text)
+        editor.edited.connect(on_edited)
+        editor.cursorPositionChanged.connect(self.moved)
+        self._editors[name] = editor
+        self._stack.addWidget(editor)
+
+    def _list_files(self) -> None:
+        listing = self.workspace.listing
+        names = sorted({self.name, *listing.files, *listing.problems})
+        with QSignalBlocker(self.chooser):
+            if names != [self.chooser.itemText(index) for index in range(self.chooser.count())]:
+                self.chooser.clear()
+                self.chooser.addItems(names)
+        self.chooser.setCurrentIndex(names.index(self.name))
+
+    def ask_for_new_file(self) -> None:
+        """Ask for a name, and then create and show that file."""
+
+        async def create() -> None:
+            name = field.text().strip()
+            name += ".py" if name and "." not in name else ""
+            await self.workspace.buffers.create(name)
+            self._drop_editor(name)
+            await self.show_file(name)
+
+        dialog = Dialog(self, "new_file", _("New file"), _("&Create"), self._page.messages)
+        field = line_edit("new_file.name", _("Name"), "", MAX_NAME_CHARS)
+        dialog.add(form_field(_("&Name"), field))
+        dialog.on_submit = create
+        dialog.accepted.connect(self.focus_editor)
+        dialog.open()
+
+    async def delete_file(self) -> None:
+        """Delete the file that is shown, offer to undo that, and show another."""
+        name = self.name
+        workspace = self.workspace
+        context = self._page.context
+        others = sorted(workspace.listing.files.keys() - {name})
+        if not others:
+            raise InvalidInputError(_("You cannot delete your only file."))
+        data = await workspace.delete_file(name)
+        await self.show_file(others[0])
+        self._drop_editor(name)
+        undo = ToastAction(_("Undo"), lambda: context.run_in_background(workspace.add_if_missing(name, data)))
+        context.messages.info(_("Deleted {name}").format(name=name), action=undo)
+
+    def _drop_editor(self, name: str) -> None:
+        if (editor := self._editors.pop(name, None)) is not None:
+            self._stack.removeWidget(editor)
+            editor.deleteLater()
