@@ -104,5 +104,5 @@ def test_tab_cycles_sidebar_header_and_page_and_enter_activates(open_app) -> Non
     actor.find("nav.grades").setFocus()
     QTest.keyClick(actor.find("nav.grades"), Qt.Key.Key_Return)
     actor.settle()
-    actor.wait_for_text("Course totals")
+    actor.wait_for_text("Course total")
     assert actor.page.objectName() == "page.grades"

@@ -1,4 +1,4 @@
-"""The student's My work page: assignments with their grades and receipts, below totals and charts."""
+"""The student's My work page: one course's total, and its assignments with their grades and receipts."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from PySide6.QtGui import QResizeEvent
 from lms_desktop.client.courses.years import load_own_periods
 from lms_desktop.client.exports import remember_export
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.gradebook.own_totals import calculate_own_totals
+from lms_desktop.client.gradebook.own_totals import OwnTotal, calculate_own_totals
 from lms_desktop.client.grading.grade_revisions import decrypt_own_history
 from lms_desktop.client.grading.student import own_grades as api
 from lms_desktop.client.grading.student.own_grades import format_score, status_badge
@@ -40,6 +40,7 @@ from lms_desktop.views.grade_changes.change_history import history_card
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.seen_marker import SeenMarker
 from lms_desktop.views.submissions.assignment_page import grade_card
+from lms_desktop.views.submissions.course_tabs import OwnCourseTabs, rank_by_news
 from lms_desktop.views.submissions.own_progress import OwnProgress
 from lms_desktop.views.submissions.rubric_card import rubric_card
 from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
@@ -66,15 +67,13 @@ from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.notice_area import ContentWithNotices
 from lms_desktop.views.widgets.tables import Column, Table
 
-MAX_PROGRESS_HEIGHT = 180
-COURSE_COLUMN = 1
-MIN_WIDTH_WITH_COURSE_COLUMN = 1100
+MIN_HEIGHT_WITH_CHART = 560
 MIN_SIDE_PANEL_WIDTH = 360
 MAX_SIDE_PANEL_WIDTH = 480
 
 
 class MyWorkPage(Page):
-    """Lists the signed-in student's assignments, beside the grade and submissions of the selected one."""
+    """Lists the student's assignments in one course, beside the grade and submissions of the selected one."""
 
     reload_on = Changes.GRADES | Changes.SUBMISSIONS | Changes.ASSIGNMENTS | Changes.COURSES
 
@@ -85,6 +84,7 @@ class MyWorkPage(Page):
         self._seen = SeenMarker(self)
         self._outbox_banner = Banner("", "warning")
         self._entries: Sequence[api.StudentGradeEntry] = ()
+        self._totals: Sequence[OwnTotal] = ()
         self._submissions: Sequence[SubmissionEntry] = ()
         self._submission_times: Mapping[int, int] = {}
         self._versions = VersionPanel(self, self._files)
@@ -94,10 +94,8 @@ class MyWorkPage(Page):
         self.year.elide_to(14)
         self.year.hide()
         self.year.currentIndexChanged.connect(self._choose_period)
-        self.course = DropDown("grades.course", _("Filter by course"))
-        self.course.addItem(_("All courses"), None)
-        self.course.elide_to(14)
-        self.course.currentIndexChanged.connect(self._filter)
+        self.course = OwnCourseTabs()
+        self.course.currentChanged.connect(self._show_course)
         export = icon_button(
             "table", "grades.export", _("Export the list of my submissions"), self._choose_export_path
         )
@@ -106,7 +104,6 @@ class MyWorkPage(Page):
             _("My work"),
             [
                 Column(_("Assignment"), lambda item: item.title, strong=True),
-                Column(_("Course"), lambda item: item.course_title, 170, muted=True),
                 Column(
                     _("Points"),
                     format_score,
@@ -130,28 +127,28 @@ class MyWorkPage(Page):
         side.body.addStretch(1)
         side.setMinimumWidth(MIN_SIDE_PANEL_WIDTH)
         splitter = make_splitter(
-            "grades.split", _("Grades and details"), self.table, side, sizes=[690, 360], gap=16
+            "grades.split", _("Grades and details"), self.table, side, sizes=[610, 440], gap=16
         )
         self._cards = hbox()
         self._shown_cards: Sequence[OwnCard] = []
         content = wrap_layout(
             vbox(
-                hbox(label(_("My work"), "display"), None, self.year, self.course, export, self._cards),
+                hbox(label(_("My work"), "display"), None, self.year, export, self._cards),
+                self.course,
                 self._progress,
                 splitter,
-                gap=14,
-                margins=(24, 16, 24, 12),
-                stretch=2,
+                gap=10,
+                margins=(24, 12, 24, 12),
+                stretch=3,
             )
         )
         notices = self._outbox_banner, self._rewrap_banner, self._versions.error_banner
         self.set_content(ContentWithNotices(content, *notices))
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """In a small window, give the room to the list and its titles."""
+        """In a small window, give the room to the list."""
         super().resizeEvent(event)
-        self.table.setColumnHidden(COURSE_COLUMN, self.width() < MIN_WIDTH_WITH_COURSE_COLUMN)
-        self._progress.setFixedHeight(min(MAX_PROGRESS_HEIGHT, self.height() // 3))
+        self._progress.set_compact(self.height() < MIN_HEIGHT_WITH_CHART)
 
     async def load(self) -> None:
         """Load the student's grades, submissions and totals of the chosen period, and all their cards."""
@@ -205,8 +202,7 @@ class MyWorkPage(Page):
         )
 
     async def _export(self, path: Path) -> None:
-        entries = [entry for entry in self._submissions if self._is_shown(entry.row.course)]
-        written = await export_history_csv(self.session, entries=entries, destination=path)
+        written = await export_history_csv(self.session, entries=self._submissions, destination=path)
         await remember_export(self.session, written)
         self.messages.success(_("Exported {name}").format(name=written.name), hint=str(written.parent))
 
@@ -222,33 +218,40 @@ class MyWorkPage(Page):
         ]
         if cards != self._shown_cards:
             self._shown_cards = cards
-            self._progress.show_attendance(cards)
             clear_layout(self._cards)
             if entries:
                 self._cards.addWidget(menu_button("grades.cards", _("&Report cards"), entries))
 
     async def _load_totals(self, work: OwnWork) -> None:
-        self._progress.show_totals(await calculate_own_totals(self.session, work))
+        self._totals = await calculate_own_totals(self.session, work)
+        shown = self.course.course_id
+        self.course.show_courses(self._entries, self._totals)
+        if self.course.course_id == shown:
+            self._show_total()
+        else:
+            self._show_course()
+
+    def _show_total(self) -> None:
+        totals = (own for own in self._totals if own.course.course == self.course.course_id)
+        self._progress.show_total(next(totals, None))
 
     def show_grades(self, entries: tuple[api.StudentGradeEntry, ...]) -> None:
-        """Fill the table, keeping the selection or else selecting the first unread grade."""
+        """Fill the table, keeping the selection or else selecting the latest news."""
         self._entries = entries
-        self.course.replace_items(sorted({(entry.course_title, entry.course) for entry in entries}))
-        self._filter()
+        self.course.show_courses(entries, self._totals)
+        self._show_course()
 
-    def _is_shown(self, course_id: int) -> bool:
-        return self.course.currentData() in (None, course_id)
-
-    def _filter(self) -> None:
-        entries = [entry for entry in self._entries if self._is_shown(entry.course)]
+    def _show_course(self) -> None:
+        self._show_total()
+        entries = [entry for entry in self._entries if entry.course == self.course.course_id]
         self.table.set_rows(entries)
         current = self.table.selected_row()
         if current is not None:
             self._on_select(current)
         elif entries:
-            candidates = [item for item in entries if item.has_unread_grade] or list(entries)
-            self.table.select(candidates[0].assignment)
+            self.table.select(max(entries, key=rank_by_news).assignment)
         else:
+            self.tasks.cancel_key("detail")
             clear_layout(self._detail)
             self._versions.show_versions([])
             message = label(_("Grades will appear here once released."), "muted", wrap=True)
@@ -256,7 +259,6 @@ class MyWorkPage(Page):
 
     def _on_select(self, item: api.StudentGradeEntry | None) -> None:
         if item is not None:
-            self._progress.show_course(item.course)
             self.tasks.start(self._load_detail(item), key="detail")
 
     def _open(self, item: api.StudentGradeEntry) -> None:

@@ -61,7 +61,7 @@ def test_typed_grade_is_a_draft_until_released_and_the_student_sees_the_same_tot
     student.wait_for_text("87% (B)")
     student.wait_for_text("Applied")
     student.settle()
-    assert not student.find("grades.total.1").visibleRegion().isEmpty()
+    assert not student.find("grades.total").visibleRegion().isEmpty()
     chart = student.find("grades.results")
     assert [bar.value for bar in chart.bars] == [9000, 7500]
     assert chart.accessibleName().endswith("90%. Participation: 75%")

@@ -70,8 +70,8 @@ def test_a_course_without_work_has_no_totals_or_progress(open_app) -> None:
     mia.wait_for_text("To do")
     assert "Form 8B" not in mia.visible_text()
     go(mia, Route("grades"))
-    mia.wait_for_text("Course totals")
-    assert "Form 8B" not in mia.visible_text()
+    mia.wait_for_text("Course total")
+    assert form not in mia.page.course.course_ids
     go(omar, Route("student_page", student))
     omar.wait_for_text("Course total")
     assert omar.visible_text().count("Course total") == len(omar.run(courses.list_courses(staff))) - 1

@@ -237,16 +237,19 @@ def test_submission_history_lists_versions_with_receipts(open_app, tmp_path: Pat
     mia.wait_until(lambda: table.rows.rows)
     mia.wait_for_text("RECEIPT")
     assert find_label_problems(mia.window) == []
-    courses = {entry.course for entry in table.rows.rows}
-    assert len(courses) > 1
-    mia.page.course.setCurrentIndex(1)
-    assert len({entry.course for entry in table.rows.rows}) == 1
+    tabs = mia.page.course
+    assert tabs.count() > 1
+    rows = []
+    for index in reversed(range(tabs.count())):
+        tabs.setCurrentIndex(index)
+        assert {entry.course for entry in table.rows.rows} == {tabs.course_ids[index]}
+        rows += table.rows.rows
     mia.press("grades.export", settle=False)
     mia.choose_file(tmp_path / "work.csv")
     mia.wait_until((tmp_path / "work.csv").exists)
-    submitted = [row for row in table.rows.rows if row.submission is not None]
+    submitted = [row for row in rows if row.submission is not None]
     assert len((tmp_path / "work.csv").read_text("utf-8").splitlines()) == 1 + len(submitted)
-    table.select(submitted[0].assignment)
+    table.select(submitted[-1].assignment)
     mia.settle()
     mia.press("grades.save", settle=False)
     mia.choose_file(tmp_path / "copy.pdf")
