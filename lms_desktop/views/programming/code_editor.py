@@ -109,11 +109,15 @@ class CodeEditor(TextView):
         self.move_caret(block.position() + len(_indentation(block.text())))
         self._mark_lines()
 
+    def clear_error(self) -> None:
+        """Remove the mark of `show_error_at`."""
+        self._error_line = None
+        self._mark_lines()
+
     def _report_edit(self) -> None:
         if (code := self.code) != self._reported:  # Qt also reports new colours as a change.
             self._reported = code
-            self._error_line = None
-            self._mark_lines()
+            self.clear_error()
             self.edited.emit(code)
 
     def _mark_lines(self) -> None:

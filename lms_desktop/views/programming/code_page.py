@@ -44,7 +44,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.notice_area import ContentWithNotices, critical
 
-STATUS_DELAY_MS = 1_000  # after typing, by when the file has been written or has failed
+STATUS_DELAY_MS = 300  # between looks at a file that waits to be written
 
 
 class CaretPlace(NamedTuple):
@@ -76,7 +76,7 @@ class CodePage(Page):
         self._route = route
         self._details: AssignmentDetails | None = None
         self.source = SourcePane(self)
-        self.source.edited.connect(self._on_edited)
+        self.source.edited.connect(self._show_status)
         self.source.moved.connect(self._on_moved)
         self.results = ResultsPane(self, self._read_program)
         self.results.line_chosen.connect(self._show_line)
@@ -88,10 +88,10 @@ class CodePage(Page):
         self._position = label("", "small")
         self._status_timer = QTimer(self, singleShot=True, interval=STATUS_DELAY_MS)
         self._status_timer.timeout.connect(self._show_status)
-        footer = hbox(self._saving, ElidedLabel(_(LEAVING_HINT), "small"), None, self._position, gap=16)
+        footer = hbox(ElidedLabel(_(LEAVING_HINT), "small"), None, self._position, self._saving, gap=16)
         writing = wrap_layout(vbox(self._build_toolbar(), self.source, footer, gap=4, stretch=1))
         work = make_splitter(
-            "code.rows", _("Code and output"), writing, self.results, sizes=[620, 380], gap=8
+            "code.rows", _("Code and output"), writing, self.results, sizes=[640, 360], gap=8
         )
         work.setOrientation(Qt.Orientation.Vertical)
         columns = make_splitter(
@@ -140,7 +140,9 @@ class CodePage(Page):
             tooltip="Ctrl+R",
             on_click=lambda: self.results.run(self.source.name),
         )
-        self._stop = icon_button("stop", "code.stop", _("Stop the program"), self.results.stop)
+        self._stop = button(
+            _("Stop"), "code.stop", icon_name="stop", tooltip="Ctrl+F2", on_click=self.results.stop
+        )
         self._stop.setEnabled(False)
         self._test = button(
             _("Run tests"),
@@ -214,6 +216,7 @@ class CodePage(Page):
         content = details.row.content
         deadline = details.deadline
         self._title.setText(content.title)
+        self.retitled.emit(deadline.status.course_title)
         due = _("Due {due_text}.").format(due_text=deadline.due_text)
         self._due.setText(due if deadline.has_due_date else _("No due date"))
         attachments = content.files.files if content.files is not None else ()
@@ -236,12 +239,10 @@ class CodePage(Page):
         if state is Qt.ApplicationState.ApplicationActive and self.isVisible():
             self.on_files_edited()  # The student may come from another editor, and type at once.
 
-    def _on_edited(self) -> None:
-        self._show_status()
-        self._status_timer.start()
-
     def _show_status(self) -> None:
         self._saving.setText(describe_saving(self.workspace))
+        if self.workspace.buffers.is_dirty:
+            self._status_timer.start()
         self._problems.set_message(describe_problems(self.workspace), "warning")
         relabel(self._hand, _("Lower hand") if self._reporter.hand else _("Raise hand"))
 
@@ -260,6 +261,8 @@ class CodePage(Page):
         if focus is not None and (focus is self._stop or self.results.isAncestorOf(focus)):
             self.source.focus_editor()
         self._stop.setEnabled(is_running)
+        if is_running and self.source.editor is not None:
+            self.source.editor.clear_error()
 
     def _show_line(self, name: str, line: int) -> None:
         async def show() -> None:

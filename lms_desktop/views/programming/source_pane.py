@@ -36,7 +36,7 @@ class SourcePane(QWidget):
         self._page = page
         self._editors: dict[str, CodeEditor] = {}
         self.chooser = DropDown("code.file", _("File"))
-        self.chooser.elide_to(12)
+        self.chooser.elide_to(8)
         self.chooser.textActivated.connect(lambda name: page.tasks.start(self.show_file(name), key="file"))
         open_folder = button(
             _("Open folder"), "code.folder", on_click=lambda: show_folder(self.workspace.folder.path)
