@@ -35,9 +35,9 @@ def removal_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, st
 
 
 def omission_warnings(prepared: api.PreparedSubmission) -> list[str]:
-    """Return the messages of `validation_messages` that say what a selection lacks."""
+    """Return the messages that say what a selection lacks, or sends under another name."""
     messages = (*_missing_messages(prepared), *removal_messages(prepared), *_unavailable_messages(prepared))
-    return [text for _icon, _tone, text in messages]
+    return [*(text for _icon, _tone, text in messages), *filter(None, [prepared.name_clash])]
 
 
 def _missing_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str, str]]:

@@ -108,6 +108,7 @@ class PreparedSubmission:
         added: Names of the files that have appeared in `folders` since the last check.
         is_attachment: The files accompany a typed answer, which `attach_to_answer` adds when they are sent.
         previous_answer: In that case, the typed answer of `previous`. It is not among `previous_files`.
+        name_clash: Says what happens because both a typed answer and a file are named answer.txt, or "".
     """
 
     files: tuple[CheckedFile, ...]
@@ -124,6 +125,7 @@ class PreparedSubmission:
     added: tuple[str, ...] = ()
     is_attachment: bool = False
     previous_answer: FileEntry | None = None
+    name_clash: str = ""
 
     def with_previous_files(self, files: Sequence[FileEntry]) -> "PreparedSubmission":
         """Return a copy that is compared with `files`, which are all those of the previous version."""
@@ -383,6 +385,29 @@ async def add_previous_files(
     return _with_files([*prepared.files, *copies], prepared)
 
 
+async def update_carried_files(
+    session: Session, *, assignment: int, prepared: PreparedSubmission, folder: Path
+) -> PreparedSubmission:
+    """Replace the files that were kept from an earlier version, if the latest one has changed them.
+
+    A form may stay open, or be restored, after the student has submitted on another computer. Takes and
+    raises the same as `add_previous_files`.
+    """
+    latest = await new_selection(session, assignment=assignment)
+    kept = {
+        fold_name(entry.file.name): entry.file.sha256 for entry in prepared.files if entry.is_carried_over
+    }
+    newer = tuple(
+        file for file in latest.previous_files if kept.get(fold_name(file.name), file.sha256) != file.sha256
+    )
+    if latest.previous is None or not newer:
+        return prepared
+    copies = await copy_for_upload(await open_own_submission(session, version=latest.previous), newer, folder)
+    replaced = {fold_name(file.name) for file in newer}
+    others = [entry for entry in prepared.files if fold_name(entry.file.name) not in replaced]
+    return _with_files([*others, *copies], prepared)
+
+
 async def attach_to_answer(
     session: Session, prepared: PreparedSubmission, answer: CheckedFile | None
 ) -> PreparedSubmission:
@@ -391,7 +416,9 @@ async def attach_to_answer(
     Raises:
         InvalidInputError: The result exceeds the file count or size limit.
     """
-    names = attachment_names([entry.file.name for entry in prepared.files])
+    names = [entry.file.name for entry in prepared.files]
+    if answer is not None:
+        names = attachment_names(names)
     files = [
         replace(entry, file=replace(entry.file, name=name))
         for entry, name in zip(prepared.files, names, strict=True)
@@ -442,7 +469,13 @@ def is_allowed_file(content: Assignment, name: str) -> bool:
 def _check_allowed(
     result: CheckedFile | InvalidFileError, content: Assignment
 ) -> CheckedFile | InvalidFileError:
-    """Return `result`, or an error if the assignment does not allow this file."""
+    """Return `result`, or an error if the file is a failed save or the assignment does not allow it."""
+    if (
+        isinstance(result, CheckedFile)
+        and not result.file.size
+        and file_type(result.file.name) in _NEVER_EMPTY
+    ):
+        return file_problem_error("empty", result.file.name)
     if isinstance(result, InvalidFileError) or is_allowed_file(content, result.file.name):
         return result
     advice = _("Allowed files: {files}.").format(files=format_requirements(content.required_files))

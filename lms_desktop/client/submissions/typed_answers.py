@@ -1,6 +1,7 @@
 """Typed answers, which are submitted as a UTF-8 text file and so get receipts and versions like any file."""
 
 import asyncio
+from dataclasses import replace
 from pathlib import Path
 
 from lms_desktop.client.courses.file_requirements import matches_requirements
@@ -11,6 +12,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import (
     PreparedSubmission,
     attach_to_answer,
+    attachment_names,
     open_own_submission,
     prepare_submission,
 )
@@ -65,12 +67,38 @@ async def prepare_typed_answer(
 async def prepare_answer_with_files(
     session: Session, *, text: str, attached: PreparedSubmission, folder: Path
 ) -> PreparedSubmission:
-    """Like `prepare_typed_answer`, with attached files. Either the text or the files may be missing."""
+    """Like `prepare_typed_answer`, with attached files. Either the text or the files may be missing.
+
+    An attached answer.txt keeps its name, which a program may rely on, unless a typed answer needs that.
+    """
+    names = [entry.file.name for entry in attached.files]
+    renamed = next(
+        (pair for pair in zip(names, attachment_names(names), strict=True) if len(set(pair)) > 1), None
+    )
     answer = None
-    if text.strip() or not attached.size:
+    notice = ""
+    if renamed and text.strip() and await _repeats_last_version(session, text, attached, renamed[1]):
+        if attached.previous_answer not in [entry.file for entry in attached.files]:
+            notice = _("Your file {name} replaces the answer of your last version.").format(name=renamed[0])
+    elif text.strip() or not attached.size:
         check_answer(text, accepts_files=True)
         answer = await inspect_file(await _write_answer(text, folder))
-    return _require_changed(await attach_to_answer(session, attached, answer))
+        if renamed:
+            template = _("Your file {name} is sent as {other}, because your typed answer takes that name.")
+            notice = template.format(name=renamed[0], other=renamed[1])
+    return _require_changed(replace(await attach_to_answer(session, attached, answer), name_clash=notice))
+
+
+async def _repeats_last_version(
+    session: Session, text: str, attached: PreparedSubmission, numbered: str
+) -> bool:
+    """Return whether the answer box only shows the last version's answer.txt, which may have been a file.
+
+    It was typed for certain if that version also has a file with the `numbered` name.
+    """
+    if attached.previous is None or any(file.name == numbered for file in attached.previous_files):
+        return False
+    return text.split() == (await load_typed_answer(session, attached.previous)).split()
 
 
 async def _write_answer(text: str, folder: Path) -> Path:

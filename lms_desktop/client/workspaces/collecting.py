@@ -74,7 +74,9 @@ async def preview_collection(
         is_part = kind.takes_text_and_files or (kind.takes_files and not workspace.files)
         submitted = grading_list.files.get(row.current_submission or 0, ()) if is_part else ()
         if kind.takes_text_and_files:
-            workspace = _without_outdated(_as_attachments(workspace), row, submitted)
+            if _has_other_answer(workspace, answer, submitted):
+                workspace = _as_attachments(workspace)
+            workspace = _without_outdated(workspace, row, submitted)
         state = _with_answer(workspace, answer)
         is_complete = not errors and workspaces.is_complete
         files = files_to_submit(state.files, grading_list.row.content)
@@ -99,6 +101,13 @@ async def preview_collection(
         if on_progress is not None:
             on_progress(len(result), len(rows))
     return result
+
+
+def _has_other_answer(state: WorkspaceState, answer: TypedAnswer, submitted: Sequence[FileEntry]) -> bool:
+    """Return whether a typed answer, saved or submitted, may need the name of a workspace's file."""
+    hashes = {file.entry.sha256 for file in state.files}
+    others = (file.name == ANSWER_FILE_NAME and file.sha256 not in hashes for file in submitted)
+    return bool(answer.text.strip()) or any(others)
 
 
 def _as_attachments(state: WorkspaceState) -> WorkspaceState:

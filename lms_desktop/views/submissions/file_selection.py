@@ -199,6 +199,26 @@ class FileSelection(QWidget):
         attached = replace(latest, files=self.prepared.files if self.prepared else ())
         return await prepare_answer_with_files(self.session, text=text, attached=attached, folder=folder)
 
+    async def with_latest_files(self, prepared: api.PreparedSubmission) -> api.PreparedSubmission:
+        """See `update_carried_files`."""
+        if not any(entry.is_carried_over for entry in prepared.files):
+            return prepared
+        folder = await temp_files.create_temp_folder(self.session, temp_files.GENERATED_PREFIX)
+        self._temp_folders.append(folder)
+        return await api.update_carried_files(
+            self.session, assignment=self._assignment, prepared=prepared, folder=folder
+        )
+
+    def compare_again(self) -> None:
+        """Compare the selection with a version that has just been submitted elsewhere."""
+
+        async def compare() -> None:
+            await self.tasks.wait_for("restore", "check")
+            if self.prepared is not None and not self.is_locked:
+                self.add_files(())
+
+        self.tasks.start(compare(), key="compare")
+
     def start_from_previous(self) -> None:
         """Select the files of the last version, unless the student has chosen some."""
 
@@ -359,6 +379,7 @@ class FileSelection(QWidget):
             included = {*paths, *(entry.path for entry in include)}
             earlier = [entry for entry in before.excluded if entry.path not in included]
             prepared = replace(prepared, excluded=tuple(dict.fromkeys([*earlier, *prepared.excluded])))
+            prepared = await self.with_latest_files(prepared)
         self._end_check(problem)
         self.show_selection(prepared)
 

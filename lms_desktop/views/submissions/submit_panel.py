@@ -216,6 +216,8 @@ class SubmitPanel(Card):
             self._change_kind(details)
         elif has_new_version and self._is_combined and self.is_typing:
             self._follow_new_version(details)
+        elif has_new_version:
+            self.selection.compare_again()
         if details.pending and self._pending_item is None:
             self._track_submission(details.pending[0])
         self._show_status()
@@ -515,7 +517,7 @@ class SubmitPanel(Card):
             item = await api.submit_files(
                 self.session,
                 assignment=self._assignment,
-                prepared=prepared,
+                prepared=await self.selection.with_latest_files(prepared),
                 note=note,
                 on_progress=self._on_progress,
             )

@@ -3,6 +3,8 @@
 import copy
 from pathlib import Path
 
+import pytest
+
 from lms_desktop.client.courses import course
 from lms_desktop.client.coursework.coursework import Coursework
 from lms_desktop.client.submissions.answer_autosaves import DIVIDER, AnswerAutosave
@@ -18,7 +20,7 @@ from tests.views.actor import Actor, OpenApp
 from tests.views.coursework.pages import choose_submission_type, open_new, switch_to
 from tests.views.navigation import navigate, sign_out
 from tests.views.sample_courses import publish
-from tests.views.student_work import edit, expect_no_submission_at_sign_out
+from tests.views.student_work import edit, expect_no_submission_at_sign_out, start_working
 from tests.web.photos import plain_photo
 
 
@@ -68,6 +70,8 @@ def test_an_answer_and_its_files_are_submitted_revised_and_graded_together(
     attach(zofia, tmp_path / "working.jpg", photo)
     attach(zofia, tmp_path / "answer.txt", b"Notes")
     zofia.settle()
+    zofia.press("submission.submit")
+    zofia.wait_for_text("answer.txt is sent as answer (2).txt")
     zofia.press("submission.submit", settle=False)
     zofia.wait_for_text("RECEIPT")
     files = {"answer (2).txt": b"Notes", "working.jpg": photo}
@@ -199,3 +203,51 @@ def test_new_assignments_take_both_unless_they_require_files_or_the_school_is_ol
         Coursework.new(older, number, 1, "UTC", ItemKind.ASSIGNMENT).content.submission_type
         is SubmissionType.FILES
     )
+
+
+@pytest.mark.parametrize("kind", [SubmissionType.TEXT_AND_FILES, SubmissionType.FILES])
+def test_an_open_form_keeps_the_newest_version_of_a_file(open_app: OpenApp, tmp_path: Path, kind) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia)
+    edit(zofia, assignment, submission_type=kind)
+    submit_elsewhere(zofia, assignment, tmp_path, {"table.txt": b"Old"})
+    navigate(zofia, "assignment", assignment)
+    zofia.press("submission.resubmit")
+    attach(zofia, tmp_path / "sketch.txt", b"Sketch")
+    zofia.wait_for_text("Kept from your last version")
+    submit_elsewhere(zofia, assignment, tmp_path, {"table.txt": b"New"})
+    zofia.wait_for_text("Version 2")
+    zofia.settle()
+    zofia.press("submission.submit", settle=False)
+    zofia.wait_for_text("Version 3")
+    assert newest_files(zofia, assignment) == {"sketch.txt": b"Sketch", "table.txt": b"New"}
+
+
+def test_answer_txt_in_a_workspace_keeps_its_name(open_app: OpenApp, opened: list[Path]) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = open_work(zofia)
+    path = start_working(zofia, assignment) / "answer.txt"
+    path.write_bytes(b"41\r\n")
+    zofia.press("workspace.submit")
+    zofia.wait_for_text("RECEIPT")
+    assert newest_files(zofia, assignment) == {"answer.txt": b"41\r\n"}
+    path.write_bytes(b"42\r\n")
+    zofia.press("workspace.submit")
+    zofia.wait_for_text("answer.txt replaces the answer of your last version")
+    zofia.press("submission.submit", settle=False)
+    zofia.wait_for_text("Version 2")
+    assert newest_files(zofia, assignment) == {"answer.txt": b"42\r\n"}
+
+
+def test_an_empty_document_beside_other_files_is_pointed_out(open_app: OpenApp, tmp_path: Path) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia)
+    for name, data in {"essay.docx": b"", "__init__.py": b"", "notes.txt": b"Notes"}.items():
+        (tmp_path / name).write_bytes(data)
+    prepared = zofia.run(
+        prepare_submission(zofia.window.session, assignment=assignment, paths=[*tmp_path.glob("*.*")])
+    )
+    assert [entry.file.name for entry in prepared.files] == ["__init__.py", "notes.txt"]
+    assert [(error.location, error.message) for error in prepared.rejected] == [
+        ("essay.docx", "The file is empty.")
+    ]
