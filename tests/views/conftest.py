@@ -52,7 +52,6 @@ def themed_app(qapp: QApplication) -> Iterator[QApplication]:
     i18n.set_language("en")
     set_cluster_clock_offset(0)
     qapp.clipboard().clear()
-    qapp.setProperty("last_folder", None)
 
 
 @pytest.fixture(autouse=True)

@@ -8,9 +8,11 @@ import pytest
 from msgspec.structs import replace
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QAbstractButton
 
 from lms_desktop.assessment.quiz import QuizSettings
-from lms_desktop.client.courses import announcements, course
+from lms_desktop.client.courses import announcements, course, drafts
+from lms_desktop.client.courses.course import create_course, enrol
 from lms_desktop.client.courses.extensions import grant_extension
 from lms_desktop.client.courses.plan import count_progress, load_plan
 from lms_desktop.client.formatting import now_ms
@@ -25,6 +27,7 @@ from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.dashboard.rows import Meter
 from lms_desktop.views.screen.page import InboxEntry, Route
@@ -284,3 +287,15 @@ def test_a_second_computer_brings_one_line_about_backups_and_no_banner(open_app,
     assert len([line for line in lines if "backup" in line.casefold()]) == 1
     banners = [banner.text() for banner in ines.page.findChildren(Banner) if banner.isVisible()]
     assert [text for text in banners if "only administrator" not in text] == []
+
+
+def test_a_tile_continues_with_the_first_unread_page_of_the_plan(open_app) -> None:
+    mia = open_app("A").sign_in("mia")
+    staff = mia.run(open_session(mia.school, "omar"))
+    course_id = mia.run(create_course(staff, Course("Python", "PY", ""))).record_id
+    mia.run(enrol(staff, course=course_id, students=(mia.window.session.person.number,)))
+    for title in ("Lists", "Loops", "Functions"):
+        mia.run(drafts.publish(staff, course=course_id, content=Material(title, text="Read this.")))
+    mia.settle()
+    names = [each.accessibleName() for each in mia.page.findChildren(QAbstractButton) if each.isVisible()]
+    assert "Next: Lists" in "\n".join((mia.visible_text(mia.page), *names))

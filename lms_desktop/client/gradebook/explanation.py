@@ -41,6 +41,7 @@ _EXPLAINED_STATES = (
     WorkState.SCANNED,
 )
 """The states that say why an item has no points, or counts as zero."""
+_AWAITED_STATES = (WorkState.NOT_OPEN, WorkState.NOT_SUBMITTED, WorkState.CLOSED)
 
 
 class ExplainedItem(NamedTuple):
@@ -140,6 +141,8 @@ def _note(item: GradeItem, cell: GradebookCell, part: Contribution) -> str:
     if status.state in (WorkState.NOT_ASSIGNED, WorkState.UNREADABLE):
         return state_badge(status.state, item.kind)[0]
     state = WorkState.ABSENT if status.delivery is WorkState.ABSENT else status.state
+    if state in _AWAITED_STATES and part.treatment is Treatment.UNGRADED:
+        return state_badge(state, item.kind)[0]  # "Not graded" would suggest that it awaits the instructor.
     reason = state_badge(state, item.kind)[0] if state in _EXPLAINED_STATES else ""
     notes = [reason, _(_TREATMENTS[part.treatment])]
     if part.penalty:

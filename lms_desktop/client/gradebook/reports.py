@@ -4,16 +4,20 @@ import asyncio
 import hashlib
 import io
 from collections.abc import Callable, Iterable
+from datetime import date
 from pathlib import Path
 
+from lms_desktop.client.attendance.register import load_attendance, mark_label
 from lms_desktop.client.connection.link import reads_committed
 from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.files.printouts import render_grade_report, write_file
+from lms_desktop.client.formatting import format_full_date
 from lms_desktop.client.gradebook.book import Gradebook, GradebookLine
 from lms_desktop.client.gradebook.explanation import (
+    ExplainedItem,
     explain_items,
     explain_scheme,
     explain_total,
@@ -25,8 +29,10 @@ from lms_desktop.client.gradebook.terms import describe_period, narrow_to_term
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.locales import printout_language
-from lms_desktop.school.deadlines import format_time_with_zone
+from lms_desktop.school.attendance.attendance import Mark
+from lms_desktop.school.deadlines import NO_DUE_DATE, effective_deadline, format_time_with_zone
 from lms_desktop.school.gradebook.terms import SchoolTerm
+from lms_desktop.school.report_cards.term_reports import AttendanceCounts
 from lms_desktop.trust.grade_reports import GradeReport
 
 
@@ -63,10 +69,20 @@ async def create_report(session: Session, book: Gradebook, line: GradebookLine) 
     current = await load_book_to_sign(session, book.course.course, term_id, line.student)
     if not current.lines:
         raise InvalidInputError(_("This student is no longer in the course."))
-    return await _sign_line(session, current, current.lines[0])
+    attendance = await _load_attendance_counts(session, current)
+    return await _sign_line(session, current, current.lines[0], attendance.get(line.student))
 
 
-async def _sign_line(session: Session, book: Gradebook, line: GradebookLine) -> bytes:
+async def _load_attendance_counts(session: Session, book: Gradebook) -> dict[int, AttendanceCounts]:
+    """Return the course's attendance in the period of `book`, by student."""
+    first, last = (book.period.first_day, book.period.last_day) if book.period else (date.min, date.max)
+    summaries = await load_attendance(session, course=book.course.course, first=first, last=last)
+    return {student: summary.counts for student, summary in summaries.items()}
+
+
+async def _sign_line(
+    session: Session, book: Gradebook, line: GradebookLine, attendance: AttendanceCounts | None = None
+) -> bytes:
     assert not book.include_drafts
     if line.unreadable:
         raise CannotDecryptError(
@@ -77,10 +93,33 @@ async def _sign_line(session: Session, book: Gradebook, line: GradebookLine) -> 
     require_no_false_zeros(book, [line])
     now = await session.now_ms()
     with printout_language(book.course.locale, session.school_locale):
-        return await _render_and_sign(session, book, line, now)
+        return await _render_and_sign(session, book, line, _format_attendance(attendance), now)
 
 
-async def _render_and_sign(session: Session, book: Gradebook, line: GradebookLine, now: int) -> bytes:
+def _format_attendance(counts: AttendanceCounts | None) -> str:
+    """Return "" if attendance was never taken."""
+    if counts is None or counts == AttendanceCounts():
+        return ""
+    by_mark = {
+        Mark.PRESENT: counts.present,
+        Mark.LATE: counts.late,
+        Mark.ABSENT: counts.absent,
+        Mark.EXCUSED: counts.excused,
+    }
+    return " · ".join(f"{mark_label(mark)}: {count}" for mark, count in by_mark.items())
+
+
+def _format_due(row: ExplainedItem, zone: str) -> str:
+    """Return the student's own due date, or ""."""
+    if row.item.assignment is None:
+        return ""
+    due = effective_deadline(row.item.assignment.content.due, row.cell.extended).due
+    return "" if due == NO_DUE_DATE else _("due {time}").format(time=format_full_date(due, zone))
+
+
+async def _render_and_sign(
+    session: Session, book: Gradebook, line: GradebookLine, attendance: str, now: int
+) -> bytes:
     period = describe_period(book)
     summary = (
         (_("School"), session.school),
@@ -88,11 +127,15 @@ async def _render_and_sign(session: Session, book: Gradebook, line: GradebookLin
         (_("Student"), f"{line.name} ({line.username})"),
         *([(_("Period"), period)] if period else []),
         (_("Total"), format_result(book.scheme, line)),
+        *([(_("Attendance"), attendance)] if attendance else []),
         (_("Issued"), format_time_with_zone(now, session.zone)),
         (_("Instructor"), session.person.name),
     )
     grades = [
-        (row.item.title, " · ".join(filter(None, (row.score, row.category, row.note))))
+        (
+            row.item.title,
+            " · ".join(filter(None, (row.score, row.category, row.note, _format_due(row, session.zone)))),
+        )
         for row in explain_items(book, line)
     ]
     pdf = await render_grade_report(summary, grades, explain_total(book, line), explain_scheme(book.scheme))
@@ -111,9 +154,10 @@ async def save_reports(
         FileWriteError: A file cannot be written.
     """
     paths = []
+    attendance = await _load_attendance_counts(session, book)
     for done, line in enumerate(book.lines, 1):
         if not (line.unreadable or list_false_zeros(book, line)):
-            pdf = await _sign_line(session, book, line)
+            pdf = await _sign_line(session, book, line, attendance.get(line.student))
             paths.append(await asyncio.to_thread(write_file, folder / report_name(line, book.period), pdf))
             await remember_export(session, paths[-1], folder=folder)
         on_progress(done)

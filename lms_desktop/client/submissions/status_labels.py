@@ -56,6 +56,8 @@ def work_badge(row: SubmissionStatusRow, now: int) -> Badge:
     status = row.status_at(now)
     if status.state is WorkState.UNREADABLE and status.facts.released is GradeResult.AWAITS_KEY:
         return _("Grade not available yet"), ""
+    if status.state is WorkState.NOT_REQUIRED and status.facts.is_voluntary:
+        return state_badge(WorkState.NOT_SUBMITTED, row.kind)  # Ungraded does not mean unwanted.
     return state_badge(status.state, row.kind)
 
 

@@ -321,7 +321,7 @@ class DemoLauncherWindow(QWidget):
         if not self._start_index:
             status = await window.session.status()
             self._start_index = max(status.commit, self.watcher.last_index)
-        set_default_folder(await asyncio.to_thread(provide_homework, self.school, self._options))
+        set_default_folder(window, await asyncio.to_thread(provide_homework, self.school, self._options))
         if isinstance(step, WindowStep):
             await step.show_page(window.shell, self._options)
         elif step is not None and (route := await step.find_route(window.session)):

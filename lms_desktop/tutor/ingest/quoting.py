@@ -118,13 +118,24 @@ def _format_prose(lines: list[str]) -> str:
     for line in map(str.strip, lines):
         follows_full_line = not is_slide and len(previous) > width * _FULL_LINE
         is_dash_in_sentence = line.startswith(("–", "—")) and follows_full_line and not blocks[-1].marker
-        marker, text = ("", line) if is_dash_in_sentence else _split_marker(line)
-        if marker or (line and _starts_paragraph(previous, line, width, is_slide=is_slide)):
+        is_in_brackets = _leaves_bracket_open(previous) and line[:1].isascii()  # "•" is always a bullet
+        marker, text = ("", line) if is_dash_in_sentence or is_in_brackets else _split_marker(line)
+        if marker or (
+            line and not is_in_brackets and _starts_paragraph(previous, line, width, is_slide=is_slide)
+        ):
             blocks.append(_Block(marker, text.split()))
         elif line:
             blocks[-1].words.extend(line.split())
         previous = text.lstrip() or line  # a marker may be on a line of its own
     return _join_blocks(blocks)
+
+
+def _leaves_bracket_open(line: str) -> bool:
+    """Return whether a line ends inside brackets. Any kind closes any other, as in the interval [0, 1)."""
+    depth = 0
+    for bracket in re.findall(r"[()\[\]]", line):
+        depth = depth + 1 if bracket in "([" else max(depth - 1, 0)
+    return depth > 0
 
 
 def _split_marker(line: str) -> tuple[str, str]:

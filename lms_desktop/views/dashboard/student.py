@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
+from types import MappingProxyType
 
 from PySide6.QtWidgets import QWidget
 
@@ -48,9 +49,11 @@ class StudentDashboard(DashboardPage):
     """Shows a student's courses, what to do next and what is new."""
 
     _reviews: tuple[DueReview, ...] = ()
+    _next_materials: Mapping[int, MaterialRow] = MappingProxyType({})
 
     async def load(self) -> None:
         overview = await api.load_student_overview(self.session, self.shown_announcement_ids)
+        self._next_materials = await api.find_next_materials(self.session, overview)
         self.show_loaded(partial(self.show_overview, overview))
         self.refresh_after(time for item in overview.due for time in item.availability.transitions)
         if not self.is_loaded:  # A power cut may have interrupted a round of practice.
@@ -69,7 +72,7 @@ class StudentDashboard(DashboardPage):
 
     def show_overview(self, overview: api.StudentOverview) -> None:
         """Rebuild the cards if the data has changed."""
-        if not self.needs_render(overview, self._reviews):
+        if not self.needs_render(overview, self._reviews, self._next_materials):
             return
         self.show_courses(overview.courses, partial(self._summarize, overview))
         self.show_announcements(overview.announcements)
@@ -99,14 +102,13 @@ class StudentDashboard(DashboardPage):
         )
 
     def _find_next_item(self, overview: api.StudentOverview, course_id: int) -> NextItem | None:
-        """Return the work that is due first, or else an unread material."""
+        """Return the work that is due first, or else the plan's first unread material."""
         for work in overview.due:
             if work.course == course_id:
                 route = Route("assignment", work.assignment, work.course_title)
                 return NextItem(work.title, self._format_due(work), route)
-        for material in overview.materials:
-            if material.course == course_id:
-                return NextItem(material.content.title, _("Not read yet"), _material_route(material))
+        if (material := self._next_materials.get(course_id)) is not None:
+            return NextItem(material.content.title, _("Not read yet"), _material_route(material))
         return None
 
     def _build_to_do_cards(self, overview: api.StudentOverview) -> Sequence[QWidget]:

@@ -104,8 +104,8 @@ class PlanPage(Page):
         self._moves: list[_Move] = []  # shown, but perhaps not sent yet
         steps: dict[str, Callable[[], None]] = {
             "import": self._import_course,
-            "material": lambda: self._actions.add(ItemKind.FILE, Placement()),
-            "assignment": lambda: self._actions.add(ItemKind.ASSIGNMENT, Placement()),
+            "material": lambda: self._add(ItemKind.FILE, Placement()),
+            "assignment": lambda: self._add(ItemKind.ASSIGNMENT, Placement()),
             "enrol": lambda: EnrolDialog(self, context, self._course, self.refresh).open(),
         }
         self._progress = ProgressCard(self._continue)
@@ -354,6 +354,8 @@ class PlanPage(Page):
         self.tasks.start(self._actions.edit(self._item(plan_id)), key="edit")
 
     def _add(self, kind: ItemKind, place: Placement) -> None:
+        if place.is_at_end and kind is not ItemKind.SECTION:
+            place = self.plan.default_placement(now_ms())
         self._state.focus = place.plan_id
         self._actions.add(kind, place)
 

@@ -602,7 +602,7 @@ class AppWindow(QWidget):
         files = await asyncio.to_thread(list_secret_files, self.user_data)
         folders = {file.listed_path.parent for file in files}
         if standard_folder() in folders:
-            set_default_folder(standard_folder(avoid=folders))
+            set_default_folder(self, standard_folder(avoid=folders))
 
     async def _delete_plaintext_files(self, session: Session | None) -> None:
         """Delete the user's decrypted temporary files, except those still being submitted."""
@@ -880,7 +880,7 @@ class AppWindow(QWidget):
         self._idle_timer.stop()
         self._sign_out_timer.stop()
         self.copy_watcher.session = None
-        set_default_folder(None)  # it may be this user's workspace
+        set_default_folder(self, None)  # it may be this user's workspace
         self._offered_pin = False
         self.messages.history.clear()  # the next person must not read them
         shell = self.shell

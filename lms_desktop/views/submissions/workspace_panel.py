@@ -196,7 +196,7 @@ class WorkspacePanel(QWidget):
 
     async def _find_earlier_work(self) -> None:
         if self.workspace.is_open:
-            set_default_folder(self.workspace.folder.path)
+            set_default_folder(self._page, self.workspace.folder.path)
         self._exists = await self.workspace.exists()
         self.update_status()
 
@@ -336,7 +336,7 @@ class WorkspacePanel(QWidget):
 
     async def _open_folder(self) -> None:
         await self.workspace.open(self._show_progress)
-        set_default_folder(self.workspace.folder.path)
+        set_default_folder(self._page, self.workspace.folder.path)
         show_folder(self.workspace.folder.path)
 
     def _review_quarantined(self) -> None:
@@ -372,7 +372,7 @@ class WorkspacePanel(QWidget):
         WorkspaceHistoryDialog(self._page, self.workspace, await self.workspace.history()).open()
 
     def _choose(self, title: str, action: Callable[[Path], Coroutine[Any, Any, None]]) -> None:
-        set_default_folder(Path.home())
+        set_default_folder(self._page, Path.home())
         choose_folder(self, title, lambda path: self._start(partial(action, path)))
 
     async def _export(self, parent: Path) -> None:

@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Collection
 from pathlib import Path
 from typing import Any, Literal, NamedTuple, Protocol, cast
 
-from PySide6.QtCore import QCoreApplication, QEvent, QObject, QSettings, QSize, QStandardPaths, Qt, Signal
+from PySide6.QtCore import QEvent, QObject, QSettings, QSize, QStandardPaths, Qt, Signal
 from PySide6.QtGui import QKeyEvent, QResizeEvent
 from PySide6.QtWidgets import (
     QAbstractButton,
@@ -494,11 +494,11 @@ def _prepare_file_dialog(dialog: QFileDialog) -> None:
     install_session_shortcuts(dialog)
     room = dialog.screen().availableSize() - QSize(WINDOW_MARGIN, WINDOW_MARGIN)
     dialog.resize(dialog.size().boundedTo(room))  # Qt's own dialog is too tall at large display sizes
-    app = QCoreApplication.instance()
-    dialog.setDirectory(app.property("last_folder") or str(standard_folder()))
+    window = _main_window(dialog)
+    dialog.setDirectory(window.property("last_folder") or str(standard_folder()))
     dialog.setHistory([])
     dialog.destroyed.connect(_forget_dialog_history)
-    dialog.fileSelected.connect(lambda path: app.setProperty("last_folder", str(Path(path).parent)))
+    dialog.fileSelected.connect(lambda path: window.setProperty("last_folder", str(Path(path).parent)))
 
 
 def _forget_dialog_history() -> None:
@@ -519,9 +519,15 @@ def standard_folder(avoid: Collection[Path] = ()) -> Path:
     return next((folder for folder in folders if folder.is_dir() and folder not in avoid), Path.home().parent)
 
 
-def set_default_folder(folder: Path | None) -> None:
-    """Set the folder in which the next file dialog opens. None forgets it."""
-    QCoreApplication.instance().setProperty("last_folder", str(folder or ""))
+def set_default_folder(widget: QWidget, folder: Path | None) -> None:
+    """Set the folder in which the next file dialog of a widget's window opens. None forgets it."""
+    _main_window(widget).setProperty("last_folder", str(folder or ""))
+
+
+def _main_window(widget: QWidget) -> QWidget:
+    """Each has its own last folder, because the demo shows several users' windows."""
+    parent = widget.parentWidget()
+    return widget if parent is None else _main_window(parent)
 
 
 def choose_save_path(

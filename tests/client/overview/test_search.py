@@ -75,3 +75,8 @@ async def test_instructor_finds_all_students_and_assistant_only_their_group() ->
 
     assert await people(class_.instructor) == [("Ann Lee", True), ("Bo Chan", True)]
     assert await people(assistant) == [("Ann Lee", True)]
+
+
+def test_a_student_comes_before_her_messages() -> None:
+    message = entry("Emil Berg: sorting", kind=SearchKind.QUESTION)
+    assert titles("emil", message, entry("Emil Berg", kind=SearchKind.STUDENT))[0] == "Emil Berg"

@@ -11,6 +11,8 @@ from pypdf import PdfReader
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme, LatePolicy
 from lms_desktop.cli import verify
+from lms_desktop.client.attendance.lesson_key import LessonKey
+from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy, course, extensions, staff
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
@@ -29,13 +31,15 @@ from lms_desktop.client.people import people
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import set_language
+from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
 from lms_desktop.wire import encode
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
 from tests.support.async_tests import async_test
-from tests.support.files.pdf_text import page_text
+from tests.support.courses.attendance import mark_lesson
+from tests.support.files.pdf_text import page_text, page_texts
 from tests.support.grades.gradebook import add_column, load, paste, percents, plan_paste, release, set_scheme
 from tests.support.people.accounts import reset
 from tests.support.polling import eventually
@@ -295,3 +299,14 @@ async def test_no_export_shows_an_unreadable_grade_as_a_blank(classroom: Classro
     assert [(row["points"], row["state"]) for row in rows] == [("UNREADABLE", "released"), ("", "none")]
     plan = await preview_import(locked, assignment=classroom.assignment, path=path)
     assert {line.state for line in plan.lines} == {"same"}
+
+
+@async_test
+async def test_a_report_has_dates_and_attendance_and_says_what_is_not_submitted(classroom: Classroom) -> None:
+    instructor, book = classroom.instructor, await load(classroom)
+    lesson = LessonKey(await school_today(instructor))
+    await mark_lesson(instructor, classroom.course, lesson, {book.lines[0].student: Mark.LATE})
+    text = " ".join(page_texts(await create_report(instructor, book, book.lines[0]))[0].split())
+    assert "Not submitted · due " in text
+    assert "Not graded" not in text
+    assert "Present: 0 · Late: 1" in text

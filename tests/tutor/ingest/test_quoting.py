@@ -163,3 +163,9 @@ def test_points_of_a_slide_without_bullets_stay_apart() -> None:
 
 def test_paragraph_is_not_joined_to_the_last_item_of_a_list() -> None:
     assert to_markdown("• Stem\n• Root\nThese are organs.") == "* Stem\n* Root\n\nThese are organs."
+
+
+@pytest.mark.parametrize("wrapped", ["(n -\n2)", "(n\n- 2)", "(n -\nk)"])
+def test_a_wrapped_formula_does_not_start_a_list(wrapped: str) -> None:
+    text = f"With one empty side, the cost of all the rounds together is (n - 1) + {wrapped} + ... + 1."
+    assert to_markdown(text).replace("\\", "") == text.replace("\n", " ")

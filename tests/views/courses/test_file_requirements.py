@@ -90,7 +90,7 @@ def test_workspace_is_exported_to_chosen_folder_without_overwriting(open_app, tm
     assert (first / "loops.py").read_text() == "print('mine')"
     assert (second / "loops.py").read_text() == "# Your turn"
     zofia.press("nav.grades")
-    set_default_folder(tmp_path)
+    set_default_folder(zofia.window, tmp_path)
     zofia.window.shell.navigate(Route("assignment", row.assignment))
     zofia.settle()
     zofia.press("submission.resubmit")

@@ -124,7 +124,7 @@ def test_an_optional_discussion_is_announced_and_listed_but_not_required(omar: A
     assert (item.kind, item.title) == (InboxKind.DISCUSSION, "New discussion: “Later school days”")
     assert topic in {status.assignment for status in omar.run(load_student_overview(mia)).due}
     (entry,) = (entry for entry in omar.run(load_own_grades(mia)) if entry.assignment == topic)
-    assert status_badge(entry) == ("Not required", "")
+    assert status_badge(entry) == ("Not posted", "")
 
 
 def test_the_dashboard_counts_an_optional_discussion_like_the_plan(omar: Actor, open_app) -> None:
