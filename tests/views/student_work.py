@@ -54,8 +54,14 @@ def start_working(actor: Actor, assignment: int) -> Path:
 def select_submitted_work(actor: Actor) -> None:
     """Open My work, and select the assignment that the student submitted last."""
     actor.press("nav.grades")
-    latest = max(actor.page.table.rows.rows, key=lambda row: row.submitted or 0)
-    actor.page.table.select(latest.assignment)
+    select_in_my_work(actor, max(actor.page._entries, key=lambda row: row.submitted or 0).assignment)
+
+
+def select_in_my_work(actor: Actor, assignment: int) -> None:
+    """Choose the assignment's course, and then its row."""
+    (entry,) = (row for row in actor.page._entries if row.assignment == assignment)
+    actor.page.course.setCurrentIndex(actor.page.course.course_ids.index(entry.course))
+    actor.page.table.select(assignment)
     actor.settle()
 
 

@@ -25,6 +25,7 @@ from lms_desktop.views.viewer.text_view import TAB_WIDTH, TOKEN_ROLES, TextView
 from lms_desktop.views.widgets.theme import theme
 
 LEAVING_HINT = N_("Tab indents. To leave the editor, press Esc and then Tab.")
+_MAX_COLOURED_CHARS = 2_000  # of one line, which is coloured again with every keystroke
 _TRIPLE_QUOTES = ('"""', "'''")
 _TOKEN = re.compile(
     r"(?P<comment>#.*)"
@@ -207,7 +208,7 @@ class _PythonHighlighter(QSyntaxHighlighter):
         opening = _TRIPLE_QUOTES[state] if state >= 0 else ""
         line = opening + re.sub("[^\0-\uffff]", "__", text)  # Qt counts these characters twice.
         self.setCurrentBlockState(-1)
-        for token in _TOKEN.finditer(line):
+        for token in _TOKEN.finditer(line, endpos=_MAX_COLOURED_CHARS):
             style = QTextCharFormat()
             style.setForeground(QColor(getattr(theme.palette, TOKEN_ROLES[token.lastgroup or "name"])))
             if token.lastgroup == "name":

@@ -3,7 +3,8 @@
 from PySide6.QtCore import QSignalBlocker, Signal
 from PySide6.QtWidgets import QStackedWidget, QWidget
 
-from lms_desktop.client.errors import InvalidFileError, InvalidInputError
+from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
+from lms_desktop.client.workspaces.buffers import EditBuffer
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _
 from lms_desktop.views.programming.code_editor import CodeEditor
@@ -58,30 +59,37 @@ class SourcePane(QWidget):
 
     async def show_file(self, name: str) -> None:
         """Show a file as it is on disk now, or as the student has just changed it here."""
+        self._show(name, await self._load(name))
+
+    def reload(self) -> None:
+        """Show what other programs have changed."""
+
+        async def reload(name: str) -> None:
+            content = await self._load(name)
+            if name == self.name:
+                self._show(name, content)
+
+        self._page.tasks.start(reload(self.name), key="reload")
+
+    async def _load(self, name: str) -> EditBuffer | ClientError:
         try:
-            buffer = await self.workspace.buffers.load(name)
+            return await self.workspace.buffers.load(name)
         except (InvalidInputError, InvalidFileError) as error:
-            self._refusal.set_heading("file", error.message)
-            self._refusal.message.setText(error.hint)
+            return error
+
+    def _show(self, name: str, content: EditBuffer | ClientError) -> None:
+        if isinstance(content, ClientError):
+            self._refusal.set_heading("file", content.message)
+            self._refusal.message.setText(content.hint)
             self._stack.setCurrentWidget(self._refusal)
         else:
             if name not in self._editors:
-                self._add_editor(name, buffer.text)
-            self._editors[name].show_text(buffer.text)
+                self._add_editor(name, content.text)
+            self._editors[name].show_text(content.text)
             self._stack.setCurrentWidget(self._editors[name])
         self.name = name
         self._list_files()
         self.moved.emit()
-
-    def reload(self) -> None:
-        """Show what other programs have changed."""
-        tasks = self._page.tasks
-        if self.name:
-            tasks.start(self._reload(), key="reload")
-
-    async def _reload(self) -> None:
-        await self._page.tasks.wait_for("file")
-        self._page.tasks.start(self.show_file(self.name), key="file")
 
     def _add_editor(self, name: str, text: str) -> None:
         def on_edited(text: str) -> None:

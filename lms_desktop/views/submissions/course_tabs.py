@@ -59,6 +59,6 @@ class OwnCourseTabs(ViewStateMixin, QTabBar):
         self.setTabToolTip(index, "" if short == title else plain_tooltip(title))
 
 
-def rank_by_news(entry: StudentGradeEntry) -> tuple[bool, int]:
-    """Rank an unread grade highest, and then whatever was last submitted or graded."""
-    return entry.has_unread_grade, max(entry.submitted or 0, entry.released_at or 0)
+def rank_by_news(entry: StudentGradeEntry) -> tuple[bool, bool, int]:
+    """Rank an unread grade highest, and then what was last submitted or graded in a current course."""
+    return entry.has_unread_grade, not entry.is_inactive, max(entry.submitted or 0, entry.released_at or 0)

@@ -9,13 +9,13 @@ NOW = 1_000
 
 
 def section(plan_id, *, is_draft=False):
-    row = PlanItemRow(plan_id, 0 if is_draft else plan_id, is_section=True)
-    return PlanItem(row, ItemSummary(ItemKind.SECTION, "Week"), plan_id)
+    summary = ItemSummary(ItemKind.SECTION, "Week")
+    return PlanItem(PlanItemRow(plan_id, plan_id, True, None if is_draft else summary), summary, plan_id)
 
 
 def work(section_id, **dates):
-    row = PlanItemRow(section_id + 100, section_id + 100)
-    return PlanItem(row, ItemSummary(ItemKind.ASSIGNMENT, "Task", **dates), section_id)
+    summary = ItemSummary(ItemKind.ASSIGNMENT, "Task", **dates)
+    return PlanItem(PlanItemRow(section_id + 100, section_id + 100, summary=summary), summary, section_id)
 
 
 @pytest.mark.parametrize(

@@ -74,6 +74,7 @@ def test_former_student_keeps_their_work_and_their_grades_follow(open_app) -> No
 
     moved = open_app("C").sign_in(line.username)
     moved.press("nav.grades")
+    moved.page.course.setCurrentIndex(moved.page.course.course_ids.index(new))
     moved.wait_for_text(change.total_after)
     go(moved, Route("course_grades", old))
     moved.wait_for_text("no longer enrolled")

@@ -20,6 +20,7 @@ from lms_desktop.views.widgets.common import FillScrollArea
 from tests.views.actor import Actor
 from tests.views.course_page import add_item, course_details, open_tab
 from tests.views.coursework.pages import open_coursework, save_and_return, switch_to
+from tests.views.student_work import select_in_my_work
 
 DAY_MS = 24 * 60 * 60 * 1000
 MATERIAL = resource("courses", "reefs.pdf")
@@ -244,7 +245,8 @@ def test_grade_release_and_correct_by_keyboard(omar: Actor, open_app) -> None:
 
     mia: Actor = open_app("B").sign_in("mia")
     mia.press("nav.grades")
-    line = next(row for row in mia.page.table.rows.rows if row.assignment == assignment)
+    select_in_my_work(mia, assignment)
+    line = mia.page.table.selected_row()
     assert line.content.points is None, "students must not see draft grades"
 
     select_student(omar, "Zofia Nowak")

@@ -300,8 +300,8 @@ def test_my_work_does_not_repeat_graded_beside_the_points(mia: Actor) -> None:
     mia.press("nav.grades")
     rows = mia.page.table.rows
     number = next(n for n, line in enumerate(rows.rows) if "A clear trace" in line.content.feedback)
-    mia.wait_until(lambda: not rows.index(number, 3).data())
-    assert rows.index(number, 2).data() == "18 / 20"
+    mia.wait_until(lambda: not rows.index(number, 2).data())
+    assert rows.index(number, 1).data() == "18 / 20"
 
 
 def test_assignment_page_says_graded_like_the_course_page(mia: Actor) -> None:
