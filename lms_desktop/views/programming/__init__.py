@@ -1,6 +1,7 @@
 """Screens for running students' Python programs, and for writing and running their tests.
 
-Start with `code_page.CodePage`, where a student writes a program. `run_dialog` and `results` run submitted
-ones. Instructors write tests in `suite_editor` and grade a class in `autograde_dialog`.
+A student writes a program in `source_pane` and runs it in `results_pane`, which `submissions.code_page` lays
+out. `run_dialog` and `results` run submitted programs. Instructors write tests in `suite_editor` and grade a
+class in `autograde_dialog`.
 The programs themselves run in `lms_desktop.sandbox`.
 """

@@ -56,7 +56,7 @@ PAGES = {
     "edit_page": ("plan.page_editor", "PageEditor"),
     "material": ("plan.material_page", "MaterialPage"),
     "attachments": ("viewer.file_pages", "AssignmentFilesPage"),
-    "code": ("programming.code_page", "CodePage"),
+    "code": ("submissions.code_page", "CodePage"),
     "version": ("submissions.submission_files", "SubmissionFilesPage"),
     "script": ("submissions.own_script", "OwnScriptPage"),
     "returned": ("viewer.file_pages", "ReturnedFilesPage"),
