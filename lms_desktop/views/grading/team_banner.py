@@ -1,9 +1,10 @@
 """Shows the selected student's team on the grading page, and lets staff confirm or change it in one step."""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
-from PySide6.QtWidgets import QWidget
+from PySide6.QtGui import QResizeEvent
+from PySide6.QtWidgets import QBoxLayout, QWidget
 
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow
@@ -14,9 +15,12 @@ from lms_desktop.school.grading.team_work import TeamWork
 from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.grade_changes.release_dialogs import ReleaseDialog
 from lms_desktop.views.screen.page import Page, PageContext
-from lms_desktop.views.widgets.common import Banner, button, label, relabel, set_visible
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, relabel, set_visible
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
+
+MIN_ONE_ROW_LINES = 34
+"""The narrowest banner with its buttons beside the text, in line heights."""
 
 Rows = Mapping[int, GradingRow]
 """The grader's students by ID. All names come from here, so that anonymous grading hides them."""
@@ -180,8 +184,16 @@ class TeamBanner(Banner):
         self._open = button(_("Open the team's work"), "grading.team_work", on_click=self._open_submitter)
         self._edit = button(_("Edit team ..."), "grading.edit_team", kind="link", on_click=self._open_dialog)
         self._confirm = button(_("Confirm team"), "grading.confirm_team", on_click=self._confirm_named)
-        for control in (self._open, self._edit, self._confirm):
-            self.layout().addWidget(control)
+        self.add_below(hbox(self._open, self._edit, self._confirm, None))
+        self._text_and_buttons = cast(QBoxLayout, self._row.itemAt(1).layout())
+        self._text_and_buttons.setStretch(0, 1)
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        """Put the buttons beside the text only where they do not squeeze it."""
+        super().resizeEvent(event)
+        is_wide = self.width() >= MIN_ONE_ROW_LINES * self.fontMetrics().lineSpacing()
+        directions = QBoxLayout.Direction
+        self._text_and_buttons.setDirection(directions.LeftToRight if is_wide else directions.TopToBottom)
 
     def show_student(self, student: GradingRow, shown: GradingList) -> None:
         """Update the text and buttons. The buttons are never rebuilt, so that they keep the focus."""
