@@ -4,6 +4,7 @@ import re
 
 from playwright.async_api import expect
 
+from lms_desktop.views.widgets.growing_list import GrowingList
 from tests.e2e.gui.paper.grading_steps import ANNOTATIONS
 from tests.e2e.gui.paper.questions import ESSAY, TOTAL
 from tests.e2e.gui.paper.story import COURSE, TITLE, PaperStory
@@ -36,8 +37,12 @@ async def read_script_at_school(story: PaperStory) -> None:
     await story.photograph("own-script", mia)
     await mia.open_item(COURSE, TITLE)
     await mia.click("script.answers")
-    _check_readings(story, MIA, mia.texts())
     await story.photograph("own-answers", mia)
+    bar = mia.page.findChild(GrowingList).verticalScrollBar()
+    while bar.value() < bar.maximum():  # Questions are built as they come into view.
+        bar.setValue(bar.maximum())
+        await mia.settle()
+    _check_readings(story, MIA, mia.texts())
     number, _essay = essay_of(story.sheets, MIA)
     await mia.click(f"quiz_review.regrade.{number}")
     await mia.fill("regrade_request.text", REQUESTS[MIA])
