@@ -32,6 +32,7 @@ MODULES = {
     "conversations": "tutor.conversations",
     "demo": "startup.demo",
     "demo_answer": "startup.demo_answer",
+    "everything": "everything",
     "exam": "classroom.exam",
     "failover": "cluster.failover",
     "gateway": "web.gateway",
@@ -72,8 +73,11 @@ def main() -> int:
     parser.add_argument(
         "--folder",
         type=Path,
-        help="the data to use (answers, attention, checking, indexing, languages, paper, typed_tests)",
+        help="the data to use (answers, attention, checking, everything, indexing, languages, paper, "
+        "typed_tests)",
     )
+    parser.add_argument("--steps", metavar="PATTERN", help="time only the matching steps (everything)")
+    parser.add_argument("--sizes", metavar="LIST", help="the schools, such as usual,large (everything)")
     parser.add_argument("--against", metavar="COMMIT", help="compare with this commit in alternating runs")
     parser.add_argument(
         "--against-python",
@@ -91,10 +95,13 @@ def main() -> int:
     module = importlib.import_module(f"tests.bench.{MODULES[arguments.name]}")
     started = time.monotonic()
     document = {"bench": arguments.name, "machine": describe_machine(), "quick": arguments.quick}
+    bench_options = {name: value for name in ("steps", "sizes") if (value := getattr(arguments, name))}
+    if arguments.folder:
+        bench_options["folder"] = arguments.folder.resolve()
     if arguments.against is not None:
         flags = ("quick", "long", "frozen", "aged", "disk")
         options = [f"--{name}" for name in flags if getattr(arguments, name)]
-        options += [f"--folder={arguments.folder.resolve()}"] if arguments.folder else []
+        options += [f"--{name}={value}" for name, value in bench_options.items()]
         pairs = arguments.pairs or (PAIRS_QUICK if arguments.quick else PAIRS)
         try:
             comparison = compare(
@@ -107,7 +114,6 @@ def main() -> int:
         comparison.print_table(arguments.against)
         _write(arguments.json, {**document, "against": arguments.against, **comparison.to_json()})
         return 0
-    bench_options = {"folder": arguments.folder} if arguments.folder else {}
     measure = module.measure_frozen if arguments.frozen else module.measure
     if arguments.aged:
         measure = module.measure_aged

@@ -1,0 +1,262 @@
+"""What each role does in a window. The product is imported on first use, so a step pays for its imports."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Sequence
+from importlib import import_module
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from PySide6.QtWidgets import QApplication, QDialog, QLineEdit, QWidget
+
+from lms_desktop.views.screen.page import Route
+
+if TYPE_CHECKING:
+    from tests.bench.everything.window import TimedWindow
+
+Action = Callable[["TimedWindow"], object]
+"""It may return an awaitable."""
+
+
+class Step(NamedTuple):
+    """One timed action. A step without `page` continues the one before it.
+
+    Attributes:
+        page: The name of the route that it opens.
+        times: How often it is repeated. The mean is reported.
+        quiet_s: If a task never ends, such as a quiz's clock, the step is over after this long without work.
+        prepare: Runs first, and is not timed.
+    """
+
+    name: str
+    action: Action
+    page: str = ""
+    times: int = 1
+    quiet_s: float = 25
+    prepare: Action | None = None
+
+
+def with_prerequisites(steps: Sequence[Step], selected: Collection[str]) -> Iterator[Step]:
+    """Yield the sign-in, the selected steps, and the steps that these continue."""
+    sign_in, *others = steps
+    yield sign_in
+    skipped: list[Step] = []
+    for step in others:
+        skipped = [step] if step.page else [*skipped, step]
+        if step.name in selected:
+            yield from skipped
+            skipped = []
+
+
+def api(name: str) -> Any:
+    return import_module(f"lms_desktop.client.{name}")
+
+
+def visit(name: str, page: str = "", key: str = "", item: object = None, **options: Any) -> Step:
+    """Return a step that opens a route. `key`, and `item` if it is in `TimedWindow.ids`, name records."""
+    page = page or name
+
+    def navigate(app: TimedWindow) -> None:
+        app.window.shell.navigate(Route(page, app.ids[key] if key else 0, "", app.ids.get(item, item)))
+
+    return Step(name, navigate, page, **options)
+
+
+def _sign_in(username: str, home: str) -> Step:
+    return Step(
+        "sign_in",
+        lambda app: app.window.sign_in_view.sign_in_button.click(),
+        home,
+        prepare=lambda app: app.enter_credentials(username),
+    )
+
+
+def _find(name: str) -> Any:
+    widgets = QApplication.allWidgets()
+    return next(widget for widget in widgets if widget.objectName() == name and widget.isVisible())
+
+
+def open_dialogs() -> list[QDialog]:
+    return [w for w in QApplication.topLevelWidgets() if isinstance(w, QDialog) and w.isVisible()]
+
+
+def _typing(name: str, find_field: Callable[[TimedWindow], QWidget], *texts: str) -> Step:
+    remaining = iter(texts)
+    return Step(name, lambda app: find_field(app).setText(next(remaining)), times=len(texts))
+
+
+def _search() -> tuple[Step, Step]:
+    return (
+        Step("search_open", lambda app: app.window.shell.show_palette()),
+        _typing("search_key", lambda _app: _find("palette.query"), "t", "th", "the", "the s", "the se"),
+    )
+
+
+def _next(name: str, times: int) -> Step:
+    return Step(name, lambda app: app.page.move_selection(1), times=times)
+
+
+def _duplicate_question(app: TimedWindow) -> object:
+    app.page._select(next(iter(app.page.bank.items)))
+    return app.page._duplicate()
+
+
+def _save_and_next(app: TimedWindow) -> None:
+    app.page.form.points.setText("7")
+    app.page.form.points.textEdited.emit("7")
+    app.page.save_and_next()
+
+
+async def _release_quiz(app: TimedWindow) -> None:
+    module = api("grading.release.grade_release")
+    preview = await module.preview_release(app.session, assignment=app.ids["quiz"])
+    await module.release_grades(app.session, preview=preview)
+
+
+async def _publish(app: TimedWindow) -> None:
+    module = api("courses.course")
+    content = module.Assignment(
+        "New", "Text", None, api("formatting").now_ms() + 10**9, app.session.zone, 2000
+    )
+    await module.add_assignment(app.session, course=app.ids["course"], content=content)
+
+
+async def _save_grade_reports(app: TimedWindow) -> None:
+    book = await api("gradebook.reports").load_book_to_sign(app.session, app.ids["course"], None)
+    await api("gradebook.reports").save_reports(app.session, book, app.folder / "reports")
+
+
+async def _issue_term_grades(app: TimedWindow) -> None:
+    issuing = api("report_cards.issuing")
+    (term,) = await api("courses.terms").load_terms(app.session)
+    sheet = await issuing.load_term_sheet(app.session, course=app.ids["course"], term=term)
+    lines = [line for line in sheet.due_lines() if not sheet.obstacle(line)]
+    assert lines, {sheet.obstacle(line) for line in sheet.lines}
+    (await issuing.issue_reports(app.session, sheet, lines)).raise_if_rejected()
+
+
+async def _sign_report_cards(app: TimedWindow) -> None:
+    (term,) = await api("courses.terms").load_terms(app.session)
+    sheet = await api("report_cards.class_cards").load_card_sheet(
+        app.session, course=app.ids["form"], term=term
+    )
+    signed = await api("report_cards.signing").sign_cards(app.session, sheet, sheet.lines)
+    assert signed.cards, signed.skipped[:1]
+    await api("report_cards.class_files").merge_cards(app.session, signed)
+
+
+async def _export_student_data(app: TimedWindow) -> None:
+    export = api("personal_data.export").export_student_data
+    await export(app.session, student=app.ids["student"], destination=app.folder / "data.zip")
+
+
+async def _export_course(app: TimedWindow) -> None:
+    export = api("import_export.exporter").export_course
+    await export(app.session, course=app.ids["course"], path=app.folder / "course.imscc")
+
+
+async def _copy_course(app: TimedWindow) -> None:
+    plan = await api("courses.copy").preview_copy(app.session, course=app.ids["course"], days=365)
+    await api("courses.copy").copy_course(app.session, plan=plan, content=plan.content)
+
+
+async def _post(app: TimedWindow) -> None:
+    await api("discussions.topics").write_post(app.session, assignment=app.ids["topic"], text="I agree.")
+
+
+async def _submit(app: TimedWindow) -> None:
+    panel = import_module("lms_desktop.views.submissions.submit_panel").SubmitPanel
+    prepared = await api("submissions.submit").prepare_submission(
+        app.session, assignment=app.ids["open"], paths=[app.folder / "kit.pdf"]
+    )
+    app.page.findChild(panel).submit_selection(prepared, False)
+
+
+async def _start_quiz(app: TimedWindow) -> None:
+    await (await api("quizzes.attempt").start_attempt(app.session, app.ids["open_quiz"])).close()
+    app.window.shell.navigate(Route("attempt", app.ids["open_quiz"]))
+
+
+_TEACHER = (
+    _sign_in("teacher", "instructor"),
+    visit("course", "course", "course"),
+    visit("gradebook", "gradebook", "course"),
+    visit("attendance", "attendance", "course"),
+    visit("register", "lesson", "course"),
+    Step("register_all_present", lambda app: app.page._all_present.click()),
+    Step("register_save", lambda app: app.page._save.click()),
+    visit("bank", "item_bank", "course"),
+    _typing("bank_key", lambda app: app.page.findChild(QLineEdit), "t", "th", "the", ""),
+    Step("bank_save", _duplicate_question),
+    visit("people", "course", "course", "people"),
+    visit("messages", "staff_questions"),
+    _next("messages_next", 3),
+    visit("calendar"),
+    visit("attention"),
+    visit("student_page", "student_page", "student"),
+    visit("term_grades", "term_grades", "course"),
+    visit("tutor", "tutor", "course", quiet_s=3),
+    visit("assignment", "coursework", "homework"),
+    visit("discussion", "coursework", "topic"),
+    visit("live", "live", "open", quiet_s=3),
+    visit("new_assignment", "new_assignment", "course"),
+    visit("new_quiz", "new_quiz", "course"),
+    visit("settings"),
+    visit("dashboard", "instructor"),
+    *_search(),
+    visit("gradebook_again", "gradebook", "course"),
+    visit("course_again", "course", "course"),
+)
+_GRADER = (
+    _sign_in("teacher", "instructor"),
+    visit("grading", "grading", "homework"),
+    _next("open_next", 5),
+    Step("save_and_next", _save_and_next, times=5),
+    Step("release_preview", lambda app: app.page.release()),
+    Step("release_all", lambda _app: open_dialogs()[-1].submit()),
+    visit("quiz_score_all", "grading", "quiz"),
+    _next("quiz_next", 3),
+    Step("quiz_release", _release_quiz),
+    visit("quiz_page", "coursework", "quiz", quiet_s=4),
+    Step("quiz_results", lambda app: app.page.tabs.setCurrentIndex(1), quiet_s=4),
+    visit("course", "course", "course"),
+    Step("publish", _publish),
+    visit("dashboard", "instructor"),
+    Step("dashboard_publish", _publish),
+)
+_STUDENT = (
+    _sign_in("student0", "student"),
+    visit("course", "course", "course"),
+    visit("my_work", "grades"),
+    visit("course_grades", "course_grades", "course"),
+    visit("feedback", "assignment", "released"),
+    visit("quiz_review", "quiz_review", "quiz"),
+    visit("discussion", "assignment", "topic"),
+    Step("discussion_post", _post),
+    visit("messages", "questions"),
+    visit("calendar"),
+    visit("pdf", "material", "pdf", "course", quiet_s=8),
+    visit("word", "material", "word", "course", quiet_s=60),
+    visit("formulas", "material", "formulas", "course", quiet_s=8),
+    visit("assignment", "assignment", "open"),
+    Step("assignment_submit", _submit, quiet_s=4),
+    visit("dashboard", "student"),
+    *_search(),
+    visit("formulas_again", "material", "formulas", "course", quiet_s=8),
+    visit("word_again", "material", "word", "course", quiet_s=60),
+    visit("course_again", "course", "course"),
+    Step("quiz_start", _start_quiz, "attempt", quiet_s=0.8),
+)
+_ADMIN_PAGES = ("people", "machines", "backup", "audit", "school_settings", "transcripts", "next_year")
+_ADMIN = (_sign_in("admin", "administrator"), *(visit(name, quiet_s=5) for name in _ADMIN_PAGES), *_search())
+_OFFICE = (  # Long jobs. They call what their dialogs call, on the Qt thread, while Settings is open.
+    _sign_in("teacher", "instructor"),
+    visit("settings"),
+    Step("course_export", _export_course),
+    Step("student_data", _export_student_data),
+    Step("issue_term_grades", _issue_term_grades),
+    Step("report_cards_30", _sign_report_cards),
+    Step("grade_reports_pdf", _save_grade_reports),
+    Step("course_copy", _copy_course),
+)
+ROLES = {"teacher": _TEACHER, "grader": _GRADER, "student": _STUDENT, "admin": _ADMIN, "office": _OFFICE}
+"""The roles run in this order on one copy of the school, each in a new window."""
