@@ -39,6 +39,7 @@ from lms_desktop.views.widgets.dialogs import (
     was_suspended,
 )
 from lms_desktop.views.widgets.focus import focus_next
+from lms_desktop.views.widgets.garbage import collect_soon
 from lms_desktop.views.widgets.notifications import Notifier, ToastArea
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.status_bar import StatusBar, StatusMessage
@@ -696,6 +697,7 @@ class AppWindow(QWidget):
         if self.session is not None:
             self._files_in_use = await self._find_files_in_use(self.session)
             self.session.lock()
+            collect_soon(self)
             if self.session.person.role is Role.STUDENT:
                 self._sign_out_timer.restart()
             on_locked()
@@ -894,6 +896,7 @@ class AppWindow(QWidget):
             self._preferences.school_language = session.school_locale.tag
             clear_clipboard()
             session.sign_out()
+            collect_soon(self)
 
     async def shutdown(self) -> None:
         """Write the autosaves, wipe the keys and stop all tasks before the app exits."""
