@@ -142,6 +142,7 @@ class GradebookCell(NamedTuple):
         record: The ID of `latest`.
         status: What screens display. `calculate_line` derives it from the other fields.
         missing_files: Required files that the submission lacks.
+        has_unchecked_files: Its list of files has not been read, so `missing_files` is empty.
         extended: The end of the student's extension, in Unix ms.
         has_conflict: It is a manual draft that replaced a colleague's grade unseen.
         is_held: Work arrived after the closing date or was rejected, and staff have yet to accept it.
@@ -169,6 +170,17 @@ class GradebookCell(NamedTuple):
     script_state: ScriptState | None = None
     has_script_change: bool = False
     is_returned: bool = False
+    has_unchecked_files: bool = False
+
+    @property
+    def is_partial(self) -> bool:
+        """Whether a key or a file was lacking, so that loading it again may give more."""
+        return (
+            self.latest.unreadable
+            or self.released.unreadable
+            or self.granted.is_incomplete
+            or self.has_unchecked_files
+        )
 
     @property
     def is_cleared(self) -> bool:
@@ -300,7 +312,7 @@ def calculate_line(book: Gradebook, line: GradebookLine, now: int) -> GradebookL
     The gradebook, previews and histories all use this, so they agree.
     """
     cells = tuple(
-        _calculate_cell(book.late_policy, item, cell, now, is_inactive=line.former or book.course.archived)
+        calculate_cell(book, item, line, cell, now)
         for item, cell in zip(book.columns, line.cells, strict=False)
     )
     line = line._replace(cells=cells)
@@ -357,9 +369,11 @@ def _has_unreadable(marks: Sequence[GradeMark]) -> bool:
     return any(mark.unreadable and not mark.exempt for mark in marks)
 
 
-def _calculate_cell(
-    late: LatePolicy, item: GradeItem, cell: GradebookCell, now: int, *, is_inactive: bool
+def calculate_cell(
+    book: Gradebook, item: GradeItem, line: GradebookLine, cell: GradebookCell, now: int
 ) -> GradebookCell:
+    """Derive the points, lateness and status of one of a line's cells at `now` (Unix ms)."""
+    late = book.late_policy
     row = item.assignment
     if row is None:
         return _calculate_manual_cell(late, item, cell)
@@ -375,7 +389,7 @@ def _calculate_cell(
         has_posts=kind.has_posts,
         takes_points=content.grading is not GradingType.UNGRADED,
         is_practice=row.quiz is not None and content.grading is GradingType.UNGRADED,
-        is_inactive=is_inactive or item.archived,
+        is_inactive=line.former or book.course.archived or item.archived,
         is_assigned=not (content.selected_only and released.exempt),
         is_exempt=released.exempt,
         is_submitted=cell.submitted,

@@ -55,11 +55,10 @@ async def load_own_gradebooks(session: Session, work: OwnWork) -> list[Gradebook
             manual_grades=[
                 row for row in records if row.course == course_id and row.type in MANUAL_GRADE_TYPES
             ],
-            issued_totals={student: issued.get(course_id, [])},
-            now=now,
         )
-        loader = GradebookLoader(session, book, work.accommodations, {}, (), complete=False)
-        loaded.append(replace(book, lines=tuple(await loader.calculate_lines(book.lines, rows))))
+        loader = GradebookLoader(session, book, work.accommodations, (), complete=False)
+        line = await loader.line_from_rows(book.lines[0], rows, issued.get(course_id, []), now)
+        loaded.append(replace(book, lines=(line,)))
     return loaded
 
 

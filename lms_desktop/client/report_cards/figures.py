@@ -1,5 +1,6 @@
 """The numbers on a term report, from the gradebook's released grades and from the register."""
 
+import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, time, timedelta
@@ -12,7 +13,7 @@ from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.courses.years import load_course_years, terms_of
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.gradebook.book import Gradebook, GradeItem, calculate_line, total_line
+from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem, calculate_cell, total_line
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.terms import period_results
 from lms_desktop.client.report_cards.unresolved import (
@@ -155,11 +156,20 @@ def year_so_far(book: Gradebook, term: SchoolTerm, now: int) -> Gradebook:
     if later:
         hidden.add(len(book.columns) - 1)
         hidden |= {number for number, item in enumerate(book.items) if _is_in_later_break(book, item, term)}
+    if not (hidden or outside):
+        return book
     columns = tuple(
         replace(item, archived=True) if number in hidden else item for number, item in enumerate(book.columns)
     )
     book = _without_issued(replace(book, columns=columns), (*later, *outside))
-    return replace(book, lines=tuple(calculate_line(book, line, now) for line in book.lines))
+
+    def calculate(line: GradebookLine) -> GradebookLine:
+        cells = list(line.cells)
+        for number in hidden:
+            cells[number] = calculate_cell(book, columns[number], line, cells[number], now)
+        return total_line(book, line._replace(cells=tuple(cells)))
+
+    return replace(book, lines=tuple(map(calculate, book.lines)))
 
 
 def _term_before_break(book: Gradebook, item: GradeItem) -> SchoolTerm | None:
@@ -191,10 +201,13 @@ async def load_attendance_counts(
     return {student: own.counts for student, own in summaries.items()}, warning.format(n=n) if n else ""
 
 
-async def load_figures(session: Session, *, course: int, term: SchoolTerm) -> CourseFigures:
-    """Calculate what issuing a course's term grades now would report."""
-    book = await load_gradebook(session, course=course, former=True)
-    unresolved = list_unresolved(book, term, await session.now_ms(), await load_disputed(session, course))
+async def load_figures(
+    session: Session, *, course: int, term: SchoolTerm, cached: bool = False
+) -> CourseFigures:
+    """Calculate what issuing a course's term grades now would report. `cached` is only for display."""
+    book = await load_gradebook(session, course=course, former=True, cached=cached)
+    disputed = await load_disputed(session, course)
+    unresolved = await asyncio.to_thread(list_unresolved, book, term, await session.now_ms(), disputed)
     return replace(await calculate_figures(session, book, term), unresolved=unresolved)
 
 
@@ -204,8 +217,8 @@ async def calculate_figures(session: Session, book: Gradebook, term: SchoolTerm)
     `book` must be fully loaded, cover the whole year and leave drafts out of its totals.
     """
     attendance, disputes = await load_attendance_counts(session, course=book.course.course, term=term)
-    book = _without_issued(book, [term])
-    year_book = year_so_far(book, term, await session.now_ms())
+    book = await asyncio.to_thread(_without_issued, book, [term])
+    year_book = await asyncio.to_thread(year_so_far, book, term, await session.now_ms())
     year = period_results(year_book)
     students = {
         student: TermFigures(

@@ -1,4 +1,4 @@
-"""Ranks the students who need attention, and keeps the ranking current without reloading every gradebook."""
+"""Ranks the students who need attention, and assesses a course again only after a change in it."""
 
 import asyncio
 from collections import defaultdict
@@ -23,11 +23,10 @@ from lms_desktop.school.people.people import list_people
 
 MAX_AGE_MS: Final = 60 * MINUTE
 """How often a course is reassessed even if no data changes, because old work and lessons stop counting."""
-_STUDENT_AREAS: Final = Changes.SUBMISSIONS | Changes.GRADES
+_WORK_AREAS: Final = Changes.SUBMISSIONS | Changes.GRADES | Changes.ASSIGNMENTS
 _SCHOOL_AREAS: Final = Changes.COURSES | Changes.PEOPLE | Changes.ERASED | Changes.SCHOOL
-ATTENTION_CHANGES: Final = _STUDENT_AREAS | _SCHOOL_AREAS | Changes.ASSIGNMENTS | Changes.ATTENDANCE
+ATTENTION_CHANGES: Final = _WORK_AREAS | _SCHOOL_AREAS | Changes.ATTENDANCE
 """The changes that can affect the ranking."""
-_EVERYTHING: Final = ChangeSet.unscoped(ATTENTION_CHANGES)
 
 
 class CourseConcerns(NamedTuple):
@@ -70,7 +69,7 @@ class AttentionReport:
 
 
 class _CourseAssessor:
-    """Keeps the concerns about one course's students, and reloads only what the `pending` changes affect."""
+    """Keeps the concerns about one course's students, until one of the `pending` areas changes."""
 
     def __init__(self, session: Session) -> None:
         self._session = session
@@ -79,7 +78,7 @@ class _CourseAssessor:
         self._attendance_error = ""
         self._error = ""
         self._loaded_at = 0
-        self.pending = _EVERYTHING
+        self.pending = ATTENTION_CHANGES
         self.lines: dict[int, GradebookLine] = {}
         self.concerns: dict[int, Concerns] = {}
 
@@ -113,10 +112,10 @@ class _CourseAssessor:
 
     async def update(self, course: CourseRow, now: int) -> None:
         """Apply the pending changes. They stay pending if this fails or is cancelled."""
-        changes = self.pending if self._loaded_at <= now < self.expires_at else _EVERYTHING
+        changes = self.pending if self._loaded_at <= now < self.expires_at else ATTENTION_CHANGES
         if not changes:
             return
-        self.pending = ChangeSet()
+        self.pending = Changes.NOTHING
         try:
             await self._apply(course, changes, now)
         except CannotDecryptError as error:
@@ -129,37 +128,26 @@ class _CourseAssessor:
             self.pending |= changes
             raise
 
-    async def _apply(self, course: CourseRow, changes: ChangeSet, now: int) -> None:
-        work = changes.select(~Changes.ATTENDANCE)
-        students = work.students if work.areas in _STUDENT_AREAS else None
-        is_new = self._loader is None
-        if is_new or changes.areas & (Changes.ATTENDANCE | _SCHOOL_AREAS):
+    async def _apply(self, course: CourseRow, changes: Changes, now: int) -> None:
+        if self._loader is None or changes & (Changes.ATTENDANCE | _SCHOOL_AREAS):
             await self._load_attendance(course, now)
-        if self._loader is None or students is None:
-            self._loader = await open_taught_gradebook(self._session, course, previous=self._loader)
             self._loaded_at = now
-            self._error = ""
             self.lines = {}
-            self.concerns = {}
-        book = self._loader.book
-        stale = [
-            line for line in book.lines if line.student not in self.lines or line.student in (students or ())
-        ]
-        size = self._loader.batch_size
-        for start in range(0, len(stale), size):
-            for line in await self._loader.load_lines(stale[start : start + size]):
-                self.lines[line.student] = line
-                self._assess(line, now)
-        if students is not None and changes.areas & Changes.ATTENDANCE:
-            for line in self.lines.values():
-                self._assess(line, now)
+        loader = await open_taught_gradebook(self._session, course)
+        book = await loader.load_all()
+        concerns = {}
+        for line in book.lines:
+            if self.lines.get(line.student) is line:  # The cache returns the same line if nothing changed.
+                concerns[line.student] = self.concerns[line.student]
+                continue
+            attendance = self._attendance.get(line.student)
+            concerns[line.student] = find_concerns(book, line, attendance, now=now, zone=self._session.zone)
+            if len(concerns) % loader.batch_size == 0:
                 await asyncio.sleep(0)  # a large course must not hold up the window
-
-    def _assess(self, line: GradebookLine, now: int) -> None:
-        assert self._loader is not None
-        attendance = self._attendance.get(line.student)
-        zone = self._session.zone
-        self.concerns[line.student] = find_concerns(self._loader.book, line, attendance, now=now, zone=zone)
+        self._loader = loader
+        self._error = ""
+        self.lines = {line.student: line for line in book.lines}
+        self.concerns = concerns
 
     async def _load_attendance(self, course: CourseRow, now: int) -> None:
         first = first_recent_day(now, self._session.zone)
@@ -199,11 +187,11 @@ class AttentionTracker:
         if changes.areas & _SCHOOL_AREAS:
             self._are_courses_stale = True
         for course, assessor in self._assessors.items():
-            assessor.pending |= changes.select(ATTENTION_CHANGES, course=course)
+            assessor.pending |= changes.select(ATTENTION_CHANGES, course=course).areas
 
     def invalidate(self) -> None:
         """Make the next update reload everything. Call it when changes may have been missed."""
-        self.note_changes(_EVERYTHING)
+        self.note_changes(ChangeSet.unscoped(ATTENTION_CHANGES))
 
     def clear(self) -> None:
         """Forget everything that was decrypted. No update may be running."""

@@ -24,7 +24,7 @@ class CourseStanding:
         book: The gradebook, without the cells of its lines.
         missing: The overdue work. Empty once the student has left or the course is archived.
         attendance: None if the user may not read it, or if there is an `attendance_error`.
-        due_dates: When unsubmitted work is due, in Unix ms.
+        due_dates: See `GradebookLoader.due_dates`.
     """
 
     book: Gradebook

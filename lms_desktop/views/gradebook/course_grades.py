@@ -125,7 +125,9 @@ class CourseGradesPage(Page):
     async def load(self) -> None:
         """Load the student's grades and total."""
         await request_rewraps(self.session, CourseScope(course=self._course))
-        book = await load_gradebook(self.session, course=self._course, student=self._student, former=True)
+        book = await load_gradebook(
+            self.session, course=self._course, student=self._student, former=True, cached=True
+        )
         if not book.lines:
             raise InvalidInputError(_("This student is no longer in the course."))
         self._year = book

@@ -264,7 +264,8 @@ async def confirm_release_column(
     parent: QWidget, context: PageContext, course: int, item: GradeItem, group: StudentGroup | None = None
 ) -> None:
     """Ask which drafts of a manual column or of overrides to release, in the course or in one `group`."""
-    book = _narrow_to_group(await load_gradebook(context.session, course=course, former=True), group)
+    book = await load_gradebook(context.session, course=course, former=True, cached=True)
+    book = _narrow_to_group(book, group)
     drafts = [
         (line, cell)
         for line in book.lines

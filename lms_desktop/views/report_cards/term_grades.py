@@ -217,7 +217,7 @@ class TermGradesPage(Page):
         term = self._term.show_terms(terms, self._route.item)
         drafts = self._sheet.drafts if self._sheet and self._sheet.term.id == term.id else None
         self._sheet = await issuing.load_term_sheet(
-            self.session, course=self._route.key, term=term, drafts=drafts
+            self.session, course=self._route.key, term=term, drafts=drafts, cached=True
         )
         self._subtitle.set_full_text(self.sheet.course.content.title)
         is_closed = self.sheet.is_closed

@@ -117,7 +117,7 @@ class AttentionSection(QObject):
     async def _edit_pass_mark(self, course_id: int) -> None:
         from lms_desktop.views.gradebook.scheme_dialog import SchemeDialog  # not needed for the first screen
 
-        book = await load_gradebook(self._page.session, course=course_id)
+        book = await load_gradebook(self._page.session, course=course_id, cached=True)
         dialog = SchemeDialog(self._page, self._page.context, book)
         dialog.open()
         dialog.show_pass_mark()

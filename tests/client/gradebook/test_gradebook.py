@@ -14,6 +14,7 @@ from lms_desktop.client.gradebook.book import (
     GradeMark,
     calculate_line,
 )
+from lms_desktop.client.gradebook.grade_cache import GradeCache
 from lms_desktop.client.gradebook.loading import GradebookLoader, load_gradebook
 from lms_desktop.client.submissions.scores import Score
 from lms_desktop.school.courses.courses import CourseArchive
@@ -52,9 +53,11 @@ async def load_in_steps() -> list[int]:
     for assignment in (class_.assignment, world.add_assignment(instructor, class_.course, "Map")):
         for student in (class_.ann, class_.bo):
             world.draft_grade(instructor, assignment, student)
-    loader, counts = None, []
+    cache = GradeCache()
+    session.feature_state = lambda _cls: cache
+    counts = []
     for rows, columns in ((1, 1), (1, None), (2, None), (2, None)):
-        loader = await GradebookLoader.open(session, class_.course, previous=loader)
+        loader = await GradebookLoader.open(session, class_.course, cached=True)
         await loader.load_lines(loader.book.lines[:rows], columns=columns)
         counts.append(session.decrypted_count)
     return counts

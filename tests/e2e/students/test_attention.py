@@ -11,7 +11,7 @@ from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import course, extensions, staff
-from lms_desktop.client.gradebook.loading import GradebookLoader, load_gradebook
+from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_manual_column
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
@@ -28,6 +28,7 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import MINUTE, end_of_minute
 from lms_desktop.school.gradebook.gradebook import ManualColumn, ManualGrade
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.submissions.submission_status import list_gradebook_statuses
 from tests.e2e.lab import DAY_MS, Classroom, new_assignment
 from tests.support.async_tests import async_test
 from tests.support.courses.attendance import mark_lesson
@@ -93,15 +94,16 @@ async def test_update_reloads_only_what_changed_even_after_a_cancellation(
     tracker = AttentionTracker(teacher)
     assert await flagged(tracker) == {first: [Concerns(1)], second: [Concerns(1)]}
     loaded: list[int] = []
-    load_lines = GradebookLoader.load_lines
+    query = teacher.query
 
-    async def record(loader: GradebookLoader, lines: Any) -> Any:
-        loaded.extend(line.student for line in lines)
-        if len(loaded) == 1:
-            raise asyncio.CancelledError
-        return await load_lines(loader, lines)
+    async def record(function: Any, *arguments: Any, **options: Any) -> Any:
+        if function is list_gradebook_statuses:
+            loaded.extend(arguments[0])
+            if len(loaded) == 1:
+                raise asyncio.CancelledError
+        return await query(function, *arguments, **options)
 
-    monkeypatch.setattr(GradebookLoader, "load_lines", record)
+    monkeypatch.setattr(teacher, "query", record)
     row = next(
         row for row in (await load_grading_list(teacher, assignment=work)).rows if row.student == first
     )

@@ -1,6 +1,7 @@
 """The gradebook in real windows, on the demo's first course."""
 
 import asyncio
+import gc
 from pathlib import Path
 from unittest.mock import patch
 
@@ -15,6 +16,7 @@ from lms_desktop.client.courses.course import add_assignment, unenrol
 from lms_desktop.client.courses.scheme import store_scheme
 from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.gradebook.book import GradebookCell
 from lms_desktop.client.gradebook.editing import parse_edit, save_edits
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import format_holidays, save_manual_column, save_scheme
@@ -347,3 +349,21 @@ def test_a_former_students_draft_that_counts_as_zero_is_named(omar) -> None:
     omar.run(unenrol(staff, course=course_id, student=line.student))
     omar.choose_menu_item("gradebook.more", "gradebook.more.former")
     omar.wait_for_text(f"These draft grades count as zero: {line.name} (Poster).")
+
+
+def test_f5_loads_the_grades_again_and_locking_frees_them(omar) -> None:
+    def count_cells() -> int:
+        return sum(type(each) is GradebookCell and each.latest.points == 137 for each in gc.get_objects())
+
+    loaded = [mia(omar).cells[0]]
+    omar.page.refresh()
+    omar.settle()
+    assert mia(omar).cells[0] is loaded[0]
+    omar.press_keys("F5")
+    omar.wait_until(lambda: mia(omar).cells[0] is not loaded[0])
+    select(omar, "Participation")
+    enter(omar, "1.37")
+    omar.wait_until(count_cells)
+    omar.settle()
+    omar.lock()
+    omar.wait_until(lambda: not count_cells())

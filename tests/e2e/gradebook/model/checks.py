@@ -73,10 +73,19 @@ def expect(what: str, actual: object, predicted: object) -> None:
     assert actual == predicted, f"{what}:\n  actual    {actual}\n  predicted {predicted}"
 
 
+async def check_cached(session: Session, fresh: Gradebook, *, former: bool = False) -> None:
+    """Check that the grades that the session's pages share are those that were just loaded afresh."""
+    cached = await load_gradebook(
+        session, course=fresh.course.course, include_drafts=fresh.include_drafts, former=former, cached=True
+    )
+    expect(f"cached lines of {session.person.username}", cached.lines, fresh.lines)
+
+
 async def check_gradebook(staff: Session, course: int, model: Course) -> Gradebook:
     """Check the gradebook with and without drafts, and return the latter."""
     for drafts, students in ((True, model.students), (False, model.students | model.former)):
         book = await load_gradebook(staff, course=course, include_drafts=drafts, former=not drafts)
+        await check_cached(staff, book, former=not drafts)
         expect("students", {line.username for line in book.lines}, students)
         undecided = {
             title
@@ -92,6 +101,7 @@ async def check_gradebook(staff: Session, course: int, model: Course) -> Gradebo
 
 async def check_student(student: Session, course: int, predicted: View) -> None:
     book = await load_gradebook(student, course=course)
+    await check_cached(student, book)
     expect("student's view", _view(book, book.lines[0]), predicted)
 
 
