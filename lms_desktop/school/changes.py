@@ -9,6 +9,7 @@ from lms_desktop.school.outcomes import Changes
 
 MAX_SCOPES: Final = 256
 _ACTIVITY_AREAS: Final = Changes.SUBMISSIONS | Changes.PROGRESS
+_GRADING_AREAS: Final = Changes.GRADES | Changes.PROGRESS
 
 
 class ChangeScope(NamedTuple):
@@ -79,6 +80,15 @@ class ChangeSet:
     def is_student_activity(self) -> bool:
         """Whether only the submissions or progress of known students changed, as is usual in a lesson."""
         return self.areas in _ACTIVITY_AREAS and self.students is not None
+
+    @property
+    def is_individual_work(self) -> bool:
+        """Like `is_student_activity`, but their grades in known assignments may have changed too."""
+        return self.students is not None and all(
+            Changes(scope.areas) in _ACTIVITY_AREAS
+            or (Changes(scope.areas) in _GRADING_AREAS and scope.assignment is not None)
+            for scope in self.scopes
+        )
 
     @property
     def students(self) -> frozenset[int] | None:

@@ -3,11 +3,14 @@
 Items never contain grades, feedback or question text, so they are safe to show as desktop notifications.
 """
 
+import asyncio
 import contextlib
+import itertools
 import time
-from collections.abc import Callable, Collection, Hashable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Hashable, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
+from typing import NamedTuple
 
 from lms_desktop.client.audit.rejections import (
     RejectionNotice,
@@ -61,6 +64,7 @@ from lms_desktop.client.submissions.decryption import find_conflicting_version
 from lms_desktop.client.submissions.unread_assignments import load_unread_assignments
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import ItemState, MachineInfo, OutboxItem
+from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.discussions.listing import (
@@ -98,19 +102,13 @@ from lms_desktop.school.year_archives import list_unverified_archives
 from lms_desktop.school.years import CURRENT_COURSES
 from lms_desktop.trust.latest_value import QUARANTINE_PREFIX
 
-INBOX_CHANGES = (
-    Changes.COURSES
-    | Changes.ASSIGNMENTS
-    | Changes.GRADES
-    | Changes.PEOPLE
-    | Changes.MESSAGES
-    | Changes.DISCUSSIONS
-    | Changes.ANNOUNCEMENTS
-    | Changes.MATERIALS
-    | Changes.SUBMISSIONS
-    | Changes.PROGRESS
-)
+_STRUCTURE = Changes.COURSES | Changes.PEOPLE | Changes.ASSIGNMENTS
+"""Names, titles and dates appear in every kind of notification."""
+_CONTENT = Changes.MESSAGES | Changes.DISCUSSIONS | Changes.ANNOUNCEMENTS | Changes.MATERIALS
+_WORK = Changes.SUBMISSIONS | Changes.GRADES
+INBOX_CHANGES = _STRUCTURE | _CONTENT | _WORK | Changes.PROGRESS
 """The kinds of ledger change after which the inbox must be reloaded."""
+EVERYTHING = ChangeSet.unscoped(INBOX_CHANGES)
 MAX_QUESTIONS = 20
 MAX_UNGROUPED = 5  # More new materials or assignments in one course become a single item.
 SYNC_NOTICE_DELAY_MS = 60_000  # Commands that sync within this time are not reported.
@@ -208,85 +206,124 @@ class InboxItem:
     detail: str = ""
 
 
-async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
-    """Return the user's notifications: those without a timestamp first, then newest first."""
-    role = session.person.role
-    if role == Role.STUDENT:
-        overview = await load_student_overview(session)
-        items = [
-            *_grade_items(overview, await list_new_scripts(session)),
-            *_student_items(overview),
-            *await _assignment_items(session, overview),
-            *await _topic_reply_items(session),
-            *await _report_card_items(session),
-            *await _submission_conflict_items(session),
-            *await _quarantined_save_items(session),
-        ]
-        announcements = overview.announcements
-    else:
+class _InboxPart(NamedTuple):
+    """A source of notifications, and the areas that it depends on besides `_STRUCTURE`."""
+
+    load: Callable[[Session], Awaitable[list[InboxItem]]]
+    areas: Changes = Changes.NOTHING
+
+
+class InboxLoader:
+    """Keeps one user's notifications, and reloads only the parts that depend on what has changed."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._parts: dict[_InboxPart, list[InboxItem]] = {}
+        self._late: list[InboxItem] = []
+        self._pending = EVERYTHING
+        self._lock = asyncio.Lock()
+
+    async def load(self, changes: ChangeSet = EVERYTHING) -> tuple[InboxItem, ...]:
+        """Return the notifications: those without a timestamp first, then newest first.
+
+        If this fails or is cancelled, the next call also applies its `changes`.
+        """
+        self._pending |= changes
+        async with self._lock:
+            changes = EVERYTHING if self._pending.areas & _STRUCTURE else self._pending
+            self._pending = ChangeSet()
+            try:
+                await self._reload(changes)
+            except BaseException:
+                self._pending |= changes
+                raise
+            return _sort_items([*itertools.chain(*self._parts.values()), *self._late])
+
+    async def _reload(self, changes: ChangeSet) -> None:
+        role = self._session.person.role
+        for part in _list_parts(role):
+            if changes.areas & (part.areas | _STRUCTURE):
+                self._parts[part] = await part.load(self._session)
+        if role is not Role.STUDENT and (work := changes.select(_WORK)):
+            await self._reload_late(work.assignments)
+
+    async def _reload_late(self, assignments: Collection[int] | None) -> None:
+        """Finding all late work is the slowest query, so ask only about `assignments` if they are known."""
+        session = self._session
+        person = session.person.number
         accommodations = await load_accommodations(session, CURRENT_COURSES)
-        items = [
-            *await _question_items(session),
-            *await _topic_review_items(session),
-            *await _transfer_items(session),
-            *await _corrected_card_items(session),
-            *await _later_grade_items(session),
-            *await _term_end_items(session),
-            *await _copy_course_items(session),
-            *await _late_submission_items(
-                session, await session.query(list_late_submissions, session.person.number, accommodations)
-            ),
-            *await _claim_items(session, accommodations),
-            *await _partner_items(session),
-            *await _held_items(session, accommodations),
-            *await _rejected_work_items(session),
-            *await _recovery_kit_items(session),
-        ]
-        items += await _edit_conflict_items(session)
-        items += await _grade_conflict_items(session)
-        items += await _replaced_version_items(session)
-        announcements = await list_recent_announcements(session)
-    if role == Role.ADMINISTRATOR:
-        items += await _administrator_items(session)
-    items += await _regrade_items(session)
-    items += _announcement_items(session, announcements)
-    outbox = await session.outbox()
-    items += await _rejection_items(session, outbox)
-    items += await _unsynced_items(session, outbox)
-    return _sort_items(items)
+        if assignments is None:
+            rows = await session.query(list_late_submissions, person, accommodations)
+            self._late = await _late_submission_items(session, rows)
+            return
+        rows = []
+        for assignment in assignments:
+            rows += await session.query(list_late_assignment_submissions, assignment, person, accommodations)
+        kept = [item for item in self._late if item.number not in assignments]
+        self._late = kept + await _late_submission_items(session, rows)
 
 
-async def reload_submission_items(
-    session: Session, inbox: Sequence[InboxItem], assignments: Collection[int]
-) -> tuple[InboxItem, ...]:
-    """Update a staff member's inbox after students have submitted to these assignments."""
-    accommodations = await load_accommodations(session, CURRENT_COURSES)
-    items = [
-        item
-        for item in inbox
-        if item.kind
-        not in (
-            InboxKind.CLAIM,
-            InboxKind.PARTNER,
-            InboxKind.HELD,
-            InboxKind.REJECTED_WORK,
-            InboxKind.REJECTED,
-        )
-        and not (item.kind == InboxKind.LATE and item.number in assignments)
+async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
+    """Return all of the user's notifications. See `InboxLoader.load`."""
+    return await InboxLoader(session).load()
+
+
+def _list_parts(role: Role) -> list[_InboxPart]:
+    shared = [_InboxPart(_regrade_items, Changes.GRADES), _InboxPart(_outbox_items, INBOX_CHANGES)]
+    if role is Role.STUDENT:
+        return [_InboxPart(_own_items, INBOX_CHANGES), *shared]
+    return [
+        _InboxPart(_question_items, Changes.MESSAGES),
+        _InboxPart(_topic_review_items, Changes.DISCUSSIONS),
+        _InboxPart(_transfer_items, Changes.GRADES),
+        _InboxPart(_corrected_card_items, Changes.GRADES),
+        _InboxPart(_later_grade_items, Changes.GRADES),
+        _InboxPart(_term_end_items, Changes.GRADES),
+        _InboxPart(_copy_course_items),
+        _InboxPart(_waiting_work_items, _WORK),
+        _InboxPart(_recovery_kit_items),
+        _InboxPart(_edit_conflict_items, _CONTENT),
+        _InboxPart(_grade_conflict_items, Changes.GRADES),
+        _InboxPart(_replaced_version_items, _CONTENT | Changes.GRADES),
+        *([_InboxPart(_administrator_items)] if role is Role.ADMINISTRATOR else []),
+        _InboxPart(_staff_announcement_items, Changes.ANNOUNCEMENTS),
+        *shared,
     ]
-    for assignment in assignments:
-        items += await _late_submission_items(
-            session,
-            await session.query(
-                list_late_assignment_submissions, assignment, session.person.number, accommodations
-            ),
-        )
-    items += await _claim_items(session, accommodations)
-    items += await _partner_items(session)
-    items += await _held_items(session, accommodations)
-    items += await _rejected_work_items(session)
-    items += await _rejection_items(session, await session.outbox())
-    return _sort_items(items)
+
+
+async def _own_items(session: Session) -> list[InboxItem]:
+    """Return a student's notifications about their courses and work."""
+    overview = await load_student_overview(session)
+    return [
+        *_grade_items(overview, await list_new_scripts(session)),
+        *_student_items(overview),
+        *await _assignment_items(session, overview),
+        *await _topic_reply_items(session),
+        *await _report_card_items(session),
+        *await _submission_conflict_items(session),
+        *await _quarantined_save_items(session),
+        *_announcement_items(session, overview.announcements),
+    ]
+
+
+async def _waiting_work_items(session: Session) -> list[InboxItem]:
+    """Return the notifications about work that counts only once staff have decided on it."""
+    accommodations = await load_accommodations(session, CURRENT_COURSES)
+    return [
+        *await _claim_items(session, accommodations),
+        *await _partner_items(session),
+        *await _held_items(session, accommodations),
+        *await _rejected_work_items(session),
+    ]
+
+
+async def _staff_announcement_items(session: Session) -> list[InboxItem]:
+    return _announcement_items(session, await list_recent_announcements(session))
+
+
+async def _outbox_items(session: Session) -> list[InboxItem]:
+    outbox = await session.outbox()
+    return [*await _rejection_items(session, outbox), *await _unsynced_items(session, outbox)]
 
 
 def _sort_items(items: Sequence[InboxItem]) -> tuple[InboxItem, ...]:

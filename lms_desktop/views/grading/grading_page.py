@@ -36,7 +36,7 @@ from lms_desktop.client.statuses import awaits_marks
 from lms_desktop.client.submissions import claims as claims_api
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.i18n import N_, _
-from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.changes import ChangeScope, ChangeSet
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.courses.work_kinds import WorkKind
 from lms_desktop.school.outcomes import Changes
@@ -326,12 +326,12 @@ class GradingPage(Page):
         )
 
     async def apply_changes(self, changes: ChangeSet) -> None:
-        """After student activity, reload only the affected rows. After other changes, reload the list.
+        """After a submission or a draft, reload only those rows. After other changes, reload the list.
 
         The selected student's row is always reloaded, because it may have a local autosave.
         """
         grading_list = self.menu.grading_list  # has the real names even while they are hidden
-        if grading_list is None or self._row is None or not changes.is_student_activity:
+        if grading_list is None or self._row is None or not changes.is_individual_work:
             await self.load()
         else:
             students = {self._row.student, *(changes.students or ())}
@@ -701,7 +701,7 @@ class GradingPage(Page):
         toggle_resubmission(self, self.form)
 
     def _on_saved(self, student: GradingRow, conflict: GradeConflict | None) -> bool:
-        self.on_changes(ChangeSet.unscoped(Changes.GRADES))
+        self.on_changes(ChangeSet([ChangeScope(Changes.GRADES, None, self._assignment, student.student)]))
         if self._row is None or student.student != self._row.student:
             return False
         self.form.show_conflict(conflict)

@@ -14,6 +14,7 @@ from lms_desktop.client.connection.checkpoint import LedgerState
 from lms_desktop.client.connection.link import ConnectionChanged, Event
 from lms_desktop.client.courses.course import activate_courses
 from lms_desktop.client.formatting import set_cluster_clock_offset
+from lms_desktop.client.gradebook.grade_cache import GradeCache
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.messages import threads as threads_api
 from lms_desktop.client.overview import inbox as inbox_api
@@ -86,6 +87,7 @@ class Shell(QWidget):
 
     leave_requested = Signal(str)
     projection_started = Signal()
+    _has_appearance = False
 
     def __init__(
         self,
@@ -125,6 +127,7 @@ class Shell(QWidget):
         self._jobs = BackgroundJobs(self, self.context, self.tasks, lambda: self.page is not None)
         self._change_filter = ChangeFilter(session)
         self._inbox_changes = ChangeSet()
+        self._inbox_loader = inbox_api.InboxLoader(session)
         self._node_status: NodeStatus | None = None
         self.page: Page | None = None
         self.inbox: tuple[inbox_api.InboxItem, ...] = ()
@@ -136,7 +139,6 @@ class Shell(QWidget):
         self._work = UserWrites()
         self._edited = EditedFileCounter(self.context)
         self._connected = True
-        self._has_appearance = False
         self.is_projecting = False
         """Whether names and grades are hidden."""
         self._pages = QStackedWidget()
@@ -398,16 +400,17 @@ class Shell(QWidget):
 
     def refresh(self) -> None:
         """Reload the sidebar, the header and the current page."""
+        self.session.feature_state(GradeCache).clear()
         self.context.attention.invalidate()
         self.refresh_navigation()
         if self.page is not None:
             self.page.refresh()
 
-    def refresh_navigation(self) -> None:
-        """Reload the sidebar's courses, the badges and the sync status."""
+    def refresh_navigation(self, changes: ChangeSet = inbox_api.EVERYTHING) -> None:
+        """Reload the sidebar's courses, the badges, the sync status and the inbox after `changes`."""
         self._exam.refresh()
         self._jobs.refresh_pins()
-        self.tasks.start(self._load_navigation(), key="navigation")
+        self.tasks.start(self._load_navigation(changes), key="navigation")
 
     def _on_cover_lifted(self) -> None:
         self.context.attention.invalidate()
@@ -422,11 +425,13 @@ class Shell(QWidget):
     def _apply_inbox_changes(self) -> None:
         changes = self._inbox_changes
         self._inbox_changes = ChangeSet()
-        if self.session.locked or self.session.person.role is Role.STUDENT or not changes.is_student_activity:
-            self._refresh_if_unlocked()
-        elif submissions := changes.select(Changes.SUBMISSIONS):
-            self.tasks.start(self._load_inbox(submissions.assignments), key="navigation")
-            self.tasks.start(self.context.rewrapper.run_if_stale(submissions))
+        if self.session.locked:
+            return
+        if self.session.person.role is Role.STUDENT or not changes.is_individual_work:
+            self.refresh_navigation(changes)
+        elif work := changes.select(Changes.SUBMISSIONS | Changes.GRADES):
+            self.tasks.start(self._load_inbox(work), key="navigation")
+            self.tasks.start(self.context.rewrapper.run_if_stale(work))
 
     def refresh_status(self) -> None:
         """Reload the sync status in the header."""
@@ -452,7 +457,7 @@ class Shell(QWidget):
                 lambda shell: EditedFilesDialog(shell, self.context, files, self.refresh_edited_files).open()
             )
 
-    async def _load_navigation(self) -> None:
+    async def _load_navigation(self, changes: ChangeSet) -> None:
         if self._node_status is None:
             self._cover.show_status(await self.session.status())
         courses = await self._change_filter.load_courses()
@@ -467,7 +472,7 @@ class Shell(QWidget):
         if not self._has_appearance:
             apply_appearance(self.window(), self.context, await load_appearance(self.session))
             self._has_appearance = True
-        await self._load_inbox()
+        await self._load_inbox(changes)
         if self.session.person.role == Role.STUDENT:
             grades = sum(item.kind == inbox_api.InboxKind.FEEDBACK for item in self.inbox)
             self.sidebar.set_badge("grades", grades, _("unread"))
@@ -481,11 +486,8 @@ class Shell(QWidget):
         await self._load_status()
         await activate_courses(self.session, courses)  # last, so that downloads do not delay the first page
 
-    async def _load_inbox(self, assignments: frozenset[int] | None = None) -> tuple[inbox_api.InboxItem, ...]:
-        if assignments is None:
-            self.inbox = await inbox_api.load_inbox(self.session)
-        else:
-            self.inbox = await inbox_api.reload_submission_items(self.session, self.inbox, assignments)
+    async def _load_inbox(self, changes: ChangeSet = inbox_api.EVERYTHING) -> tuple[inbox_api.InboxItem, ...]:
+        self.inbox = await self._inbox_loader.load(changes)
         self._show_inbox()
         if all(item.kind is not inbox_api.InboxKind.CALL_FOR_HELP for item in self.inbox):
             self.messages.resolved.emit(inbox_api.InboxKind.CALL_FOR_HELP.value)

@@ -16,13 +16,15 @@ from lms_desktop.client.grading.partners import update_team
 from lms_desktop.client.grading.release.grade_release import ReleasePreview, preview_release, release_grades
 from lms_desktop.client.grading.rubrics.rubrics import save_rubric
 from lms_desktop.client.grading.team_sharing import share_team_work
-from lms_desktop.client.overview.inbox import load_inbox, reload_submission_items
+from lms_desktop.client.overview.inbox import InboxLoader
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.submissions.partners import name_partner
 from lms_desktop.client.submissions.student_assignment import load_released_annotations
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.client.submissions.team_work import load_team_versions
+from lms_desktop.school.changes import ChangeScope, ChangeSet
 from lms_desktop.school.courses.assignments import GradingType
+from lms_desktop.school.outcomes import Changes
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, read_single_file, temporary_classroom
 from tests.support.async_tests import async_test
 from tests.support.grades.partners import PairWork, submit_pair_work
@@ -173,10 +175,11 @@ async def test_rubric_scores_are_copied_and_follow_an_edit_of_the_rubric(room: C
 async def test_staff_are_notified_of_a_partner_even_after_the_release(room: Classroom) -> None:
     work = await name_and_grade(room)
     await work.release()
-    inbox = await load_inbox(work.staff)
+    loader = InboxLoader(work.staff)
+    inbox = await loader.load()
     assert [item.student for item in inbox if item.title == "1 partner to confirm: “Poster”"] == [
         work.submitter
     ]
     await work.confirm()
-    inbox = await reload_submission_items(work.staff, inbox, [work.assignment])
+    inbox = await loader.load(ChangeSet([ChangeScope(Changes.SUBMISSIONS, room.course, work.assignment)]))
     assert not any("to confirm" in item.title for item in inbox)

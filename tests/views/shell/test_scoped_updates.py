@@ -1,5 +1,6 @@
 """Open windows reload only what a student's activity affects."""
 
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -8,6 +9,8 @@ from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.formatting import HOUR_MS, now_ms
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.overview.inbox import InboxKind, load_inbox
 from lms_desktop.protocol.local import Changed
 from lms_desktop.school.courses.assignments import AssignmentPublish
@@ -83,7 +86,7 @@ def test_other_courses_and_classmates_cause_no_queries(open_app, run, monkeypatc
     assert queries
 
 
-def test_late_submission_reaches_the_inbox_without_a_reload(
+def test_late_submission_and_its_draft_grade_update_only_their_part_of_the_inbox(
     open_app, school, run, monkeypatch, tmp_path: Path
 ) -> None:
     mia, omar = run(open_session(school, "mia")), open_app("A").sign_in("omar")
@@ -99,7 +102,17 @@ def test_late_submission_reaches_the_inbox_without_a_reload(
     omar.settle()
 
     assert (InboxKind.LATE, overdue) in [(item.kind, item.number) for item in omar.window.shell.inbox]
-    assert "list_late_submissions" not in queries
+
+    session = omar.window.session
+    (row,) = run(load_grading_list(session, assignment=overdue, students=[mia.person.number])).rows
+    omar.window.shell.navigate(Route("settings"))
+    omar.settle()
+    run(save_grade_draft(session, assignment=overdue, row=row, points=100, feedback=""))
+    omar.settle()
+
+    assert (InboxKind.LATE, overdue) not in [(item.kind, item.number) for item in omar.window.shell.inbox]
+    assert not {"list_late_submissions", "list_kit_events", "list_stale_students"} & set(queries)
+    assert Counter(omar.window.shell.inbox) == Counter(run(load_inbox(session)))
 
 
 @pytest.mark.parametrize("name", ["grading", "coursework"])
