@@ -20,13 +20,14 @@ from tests.school.world import initial_world
 OTHER_CONTENT = {
     "Exported separately": "override attendance typed-answer workspace quiz-answers quiz-uploads",
     "Exported once it is in a confirmed script, and reported until then": "scanned-page",
-    "Short-lived signals of an app": "signed-in quiz-presence quiz-start lesson-presence lesson-hand",
+    "Short-lived signals of an app": """
+        signed-in quiz-presence quiz-start lesson-presence lesson-hand poll-answer""",
     "Lists the whole class, and says only whom a test is for": "print-run quiz-draft",
     "About a course": """
         draft topic-key copy-links quiz-answer-key practice-key exam-key grading-scheme scheme-conflict-closed
         import-history subject-coefficient
         manual-column subject-without-reports comment rubric code-tests visible-tests question-batch
-        quiz-release-state revealed-questions""",
+        quiz-release-state revealed-questions shown-item lesson-poll poll-notes""",
 }
 OTHER_TABLES = {
     "Exported with their items": """

@@ -552,3 +552,4 @@ class Changes(IntFlag):
     DISCUSSIONS = 65536
     ATTENDANCE = 131072
     PAPER = 262144
+    LESSON = 524288

@@ -4,6 +4,7 @@ from lms_desktop.school import (
     copy_links,  # noqa: F401
     encrypted_items,  # noqa: F401
     import_history,  # noqa: F401
+    lessons,  # noqa: F401
     record_history,  # noqa: F401
     records,  # noqa: F401
     revisions,  # noqa: F401

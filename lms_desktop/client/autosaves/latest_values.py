@@ -143,13 +143,20 @@ async def read_values(
 
 
 async def read_replicas(
-    session: Session, query: GetValues, *, thorough: bool, with_quarantined: bool = False
+    session: Session,
+    query: GetValues,
+    *,
+    thorough: bool,
+    with_quarantined: bool = False,
+    straggler_s: float | None = None,
 ) -> tuple[list[ReceivedValue], bool]:
     """Like `read_values`, and also return whether a storage node answered. If none did, there may be more.
 
     Args:
         with_quarantined: Include the values that a replaced key signed and that no storage node had before
             the reset. Their `LatestValue.is_quarantined` is set. Someone must confirm them before they count.
+        straggler_s: Once a storage node has answered, wait only this long for the other replicas. A computer
+            that has just died is not known to be off for several seconds. Only for callers that read again.
     """
     copies: dict[bytes, list[tuple[bool, ValueTimes]]] = defaultdict(list)
 
@@ -169,9 +176,20 @@ async def read_replicas(
 
     topics = [query.topic, QUARANTINE_PREFIX + query.topic] if with_quarantined else [query.topic]
     replicas = await session.link.call(ListValueReplicas(thorough))
-    answered = await asyncio.gather(
-        *(asyncio.gather(*(read_replica(*replica, topic) for topic in topics)) for replica in replicas)
-    )
+    is_complete = False
+
+    async def read_topics(machine: int, is_storage_node: bool, deadline: asyncio.Timeout) -> None:
+        nonlocal is_complete
+        answered = await asyncio.gather(*(read_replica(machine, is_storage_node, topic) for topic in topics))
+        if all(answered) and not is_complete:
+            is_complete = True
+            if straggler_s is not None:
+                with contextlib.suppress(RuntimeError):  # Another replica's error has ended the read.
+                    deadline.reschedule(asyncio.get_running_loop().time() + straggler_s)
+
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(None) as deadline:
+            await asyncio.gather(*(read_topics(*replica, deadline) for replica in replicas))
     candidates = []
     for raw, holders in copies.items():
         with contextlib.suppress(WireError):
@@ -183,7 +201,7 @@ async def read_replicas(
             ):
                 candidates.append(_combine_copies(value, holders))
     values = _newest_values(await _trusted_values(session, candidates))
-    return [received for received in values if received.value.topic in topics], any(map(all, answered))
+    return [received for received in values if received.value.topic in topics], is_complete
 
 
 async def _trusted_values(session: Session, candidates: list[ReceivedValue]) -> list[ReceivedValue]:

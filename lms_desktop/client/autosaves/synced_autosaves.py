@@ -10,7 +10,7 @@ import contextlib
 from collections.abc import Iterable
 from dataclasses import dataclass
 from itertools import chain
-from typing import Annotated, Final, Generic, TypeVar
+from typing import Annotated, Final, Generic, NamedTuple, TypeVar
 
 from msgspec import Meta
 from msgspec.structs import astuple
@@ -53,11 +53,18 @@ class _EncryptedValue(EncryptedItem):
     ciphertext: Annotated[bytes, Meta(max_length=MAX_VALUE_BYTES)]
 
 
+class ValueSubject(NamedTuple):
+    """Stands in for the assignment of values that are about something else in a course, such as a poll."""
+
+    course: int
+    assignment: int
+
+
 def _context(topic: str, course: int, assignment: int, student: int) -> EncryptionContext:
     return EncryptionContext(topic, course, assignment, student, b"", 0)
 
 
-async def encrypt_value(session: Session, row: AssignmentRow, content: ItemPlaintext) -> bytes:
+async def encrypt_value(session: Session, row: AssignmentRow | ValueSubject, content: ItemPlaintext) -> bytes:
     """Encrypt a value of the topic `content.TYPE` for the signed-in student and their staff."""
     student = session.person.number
     decryptor = session.decryptor
@@ -192,7 +199,11 @@ async def read_saved(
 
 
 async def decrypt_saved(
-    session: Session, row: AssignmentRow, kind: type[V], values: list[ReceivedValue], is_complete: bool
+    session: Session,
+    row: AssignmentRow | ValueSubject,
+    kind: type[V],
+    values: list[ReceivedValue],
+    is_complete: bool,
 ) -> SavedValues[V]:
     """Decrypt an assignment's values among those that `read_replicas` returned for the topic of `kind`."""
     saved: SavedValues[V] = SavedValues([], [], set(), is_complete)

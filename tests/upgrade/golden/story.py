@@ -36,6 +36,7 @@ from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.cohorts.memberships import correct_dates, load_dated_members
 from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
 from lms_desktop.client.courses.key_rotation import build_staff_change, load_newest_keys, load_next_number
+from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.scheme import load_latest_scheme, store_scheme
 from lms_desktop.client.courses.staff import save_group, set_staff
 from lms_desktop.client.courses.terms import load_terms, new_term, save_terms
@@ -68,6 +69,8 @@ from lms_desktop.client.home_access import devices
 from lms_desktop.client.key_sharing.hand_over import hand_over
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.keys.encryption import EXCHANGE, ExchangeContent, create_key_generation, encrypt_item
+from lms_desktop.client.lessons import teaching
+from lms_desktop.client.lessons.questions import bank_question, number_question
 from lms_desktop.client.machines import gpu_hosts, machines, setup
 from lms_desktop.client.messages import sending, threads
 from lms_desktop.client.paper import arranging
@@ -163,6 +166,7 @@ from tests.e2e.remote import submit_from_home
 from tests.support.courses.attendance import mark_lesson
 from tests.support.courses.course_items import add_material, archive_assignment, archive_material
 from tests.support.courses.discussions import topic_content
+from tests.support.courses.lessons import answer_poll, count_poll, illustrated_question
 from tests.support.grades.partners import submit_pair_work
 from tests.support.grades.report_cards import add_tutor_group, issue_all, release_all
 from tests.support.paper.piles import RUN, add_scans, print_copies, read_as
@@ -288,6 +292,7 @@ class Story:
         with suppress(CommandRejectedError):
             await admin.send(RulesUpgrade(1), label="Rejected")
         await self.mia.send(AppearanceSet("dark", 125), label="Appearance")
+        await self._teach_a_lesson()
         await end_lesson(self.staff, course=self.course)
         cohort = await cohorts.save_cohort(admin, title="10A")
         await clear_class_teachers(admin, cohort=cohort)
@@ -687,6 +692,16 @@ class Story:
     async def _practise(self) -> None:
         await publish_practice(self.staff, self.course, skill_question("Half of 4?", "Fractions"))
         await practise(self.yusuf, self.course, "Fractions", is_correct=False)
+
+    async def _teach_a_lesson(self) -> None:
+        staff = self.staff
+        await teaching.show_item(staff, self.course, (await load_plan(staff, self.course)).items[-1].plan_id)
+        await teaching.ask(staff, self.course, bank_question(illustrated_question()))
+        first = await answer_poll(self.mia, 0)
+        await teaching.ask_again(staff, await count_poll(staff, first))
+        await teaching.reveal(staff, await answer_poll(self.mia, 1))
+        await teaching.ask(staff, self.course, number_question("Half of 4?", "2"))
+        await teaching.close_poll(staff, await answer_poll(self.mia, "2"))
 
     async def _leave_work_unfinished(self) -> None:
         staff, mia = self.staff, self.mia

@@ -1,0 +1,207 @@
+"""A teacher's actions in a lesson, and the results of their polls.
+
+Every action is a write to the log, so without a quorum it waits in the outbox. Answers are not in the log,
+and keep arriving.
+"""
+
+import asyncio
+from dataclasses import replace as replace_fields
+from typing import Final
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.items import AnyBody
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.client.lessons.answers import AnswerCollector
+from lms_desktop.client.lessons.questions import PollQuestion, choice_key
+from lms_desktop.client.lessons.steps import Poll, is_correct
+from lms_desktop.client.lessons.totals import PollResult, count_answers
+from lms_desktop.client.records import load_records, open_records, save_record, upload_blob
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.school.courses.courses import list_members
+from lms_desktop.school.lessons import (
+    ANSWER_TTL_S,
+    LessonPoll,
+    PollNotes,
+    PollState,
+    ShownItem,
+    list_recent_polls,
+)
+from lms_desktop.school.records import record_label
+from lms_desktop.wire import encode
+
+HISTORY_LENGTH: Final = 100
+
+
+class PollCounter:
+    """Follows the answers of a course's current students to one poll. Call `load` before `read`."""
+
+    def __init__(self, session: Session, poll: Poll) -> None:
+        self._session = session
+        self._collector = AnswerCollector(session, poll)
+        self._students: set[int] = set()
+        self._notes = PollNotes()
+        self._before: PollResult | None = None
+        self._counted: tuple[object, PollResult] | None = None
+        self._verdicts: dict[int, bool | None] = {}
+        self.poll = poll
+
+    async def load(self, poll: Poll, *, compares: bool = True) -> None:
+        """Load the class, the key and the round before. `poll` is the latest version of the same poll."""
+        session = self._session
+        members = await session.query(list_members, poll.course)
+        notes = await load_records(session, PollNotes, course=poll.course, slot=poll.id, skip_locked=True)
+        self.poll = poll
+        self._students = {member.person for member in members if not member.staff}
+        self._notes = notes[0].content if notes else PollNotes()
+        if compares and poll.content.repeats:
+            earlier = await load_records(session, LessonPoll, course=poll.course, slot=poll.content.repeats)
+            for record in earlier:
+                counter = PollCounter(session, Poll(poll.course, record.row.slot, record.content))
+                self._before = await counter.load_result(compares=False)
+
+    async def read(self) -> None:
+        """Fetch new answers. It needs no quorum."""
+        await self._collector.read()
+
+    async def load_result(self, *, compares: bool = True) -> PollResult:
+        """Return the result from the answers while they last, and afterwards from the saved totals."""
+        await self.load(self.poll, compares=compares)
+        saved = self._notes.totals
+        is_recent = await self._session.now_ms() - self.poll.content.asked_at < ANSWER_TTL_S * 1000
+        if is_recent or saved is None:
+            await self.read()
+        if saved is not None and not (is_recent and self.is_reachable and self.responses):
+            return PollResult(self.poll, self.key, saved, before=self._before)
+        return self.result
+
+    @property
+    def is_reachable(self) -> bool:
+        """See `AnswerCollector`."""
+        return self._collector.is_reachable
+
+    @property
+    def class_size(self) -> int:
+        return len(self._students)
+
+    @property
+    def key(self) -> AnyBody | None:
+        """The key, which a teaching assistant knows only once it has been revealed."""
+        return self._notes.key or self.poll.content.key
+
+    @property
+    def responses(self) -> dict[int, Response]:
+        """The answers by student. Anyone can write a value, so only those of the class count."""
+        answers = self._collector.responses.items()
+        return {student: response for student, response in answers if student in self._students}
+
+    @property
+    def verdicts(self) -> dict[int, bool | None]:
+        """Whether each student's answer `is_correct`."""
+        self._count()
+        return self._verdicts
+
+    @property
+    def result(self) -> PollResult:
+        """The count of the answers that have been read."""
+        return self._count()
+
+    def _count(self) -> PollResult:
+        responses = self.responses
+        inputs = (self.poll, self.key, responses, self._before)
+        if self._counted is None or self._counted[0] != inputs:  # Scoring typed answers takes a while.
+            result = count_answers(self.poll, self.key, responses.values())
+            self._counted = inputs, replace_fields(result, before=self._before)
+            self._verdicts = {student: is_correct(self.key, each) for student, each in responses.items()}
+        return self._counted[1]
+
+
+async def show_item(session: Session, course: int, plan_id: int) -> WriteResult:
+    """Put a published item of the plan in every student's bar, or take it down if `plan_id` is 0."""
+    return await save_record(session, ShownItem(plan_id, await session.now_ms()), course=course)
+
+
+async def ask(session: Session, course: int, question: PollQuestion) -> WriteResult:
+    """Ask the class a question, in place of any earlier one. Raises like `save_record`."""
+    await session.require_supported(LessonPoll)
+    images = question.prompt.images
+    blob = await upload_blob(session, encode(images)) if images else None
+    content = LessonPoll(replace(question.prompt, images=()), 0, blob=blob)
+    return await _start_poll(session, course, content, question.key)
+
+
+async def ask_again(session: Session, counter: PollCounter) -> WriteResult:
+    """Start another round of a poll, whose chart is compared with this one's."""
+    poll = counter.poll
+    content = replace(poll.content, state=PollState.OPEN, key=None, repeats=poll.id)
+    return await _start_poll(session, poll.course, content, counter.key)
+
+
+async def _start_poll(session: Session, course: int, content: LessonPoll, key: AnyBody | None) -> WriteResult:
+    now = await session.now_ms()
+    previous = await _load_recent(session, course, 1)
+    poll_id = max([now, *(poll.id + 1 for poll in previous)])
+    if key is not None:  # Saves commit in order, so the poll is never there without its key.
+        await save_record(session, PollNotes(key), course=course, slot=poll_id, wait_s=0)
+    sent = await save_record(session, replace(content, asked_at=now), course=course, slot=poll_id)
+    for poll in previous:  # only now, so that the new question does not wait for it
+        if poll.content.state is not PollState.CLOSED:
+            await _save_totals(session, poll)
+    return sent
+
+
+async def set_key(session: Session, counter: PollCounter, correct: int | None) -> WriteResult:
+    """Say which option of an open poll with one choice is right, or that none is."""
+    poll = counter.poll
+    key = None if correct is None else choice_key(poll.field.options, correct)
+    return await save_record(session, PollNotes(key), course=poll.course, slot=poll.id)
+
+
+async def reveal(session: Session, poll: Poll) -> WriteResult:
+    """Stop taking answers, and publish the key."""
+    notes = await load_records(session, PollNotes, course=poll.course, slot=poll.id)
+    key = notes[0].content.key if notes else None
+    return await _finish(session, poll, replace(poll.content, state=PollState.REVEALED, key=key))
+
+
+async def close_poll(session: Session, poll: Poll) -> WriteResult:
+    """Take a poll off the students' screens. A key that was not revealed stays secret."""
+    return await _finish(session, poll, replace(poll.content, state=PollState.CLOSED))
+
+
+async def _finish(session: Session, poll: Poll, content: LessonPoll) -> WriteResult:
+    sent = await save_record(session, content, course=poll.course, slot=poll.id)
+    await _save_totals(session, poll)
+    return sent
+
+
+async def _save_totals(session: Session, poll: Poll) -> None:
+    result = await PollCounter(session, poll).load_result(compares=False)
+    if result.totals.answered:
+        notes = PollNotes(result.key, result.totals)
+        await save_record(session, notes, course=poll.course, slot=poll.id, wait_s=0)
+
+
+async def has_waiting_step(session: Session) -> bool:
+    """Return whether an action of the user in a lesson has yet to reach the students."""
+    labels = (record_label(LessonPoll.TYPE), record_label(ShownItem.TYPE))
+    return any(item.label in labels and not item.state.is_settled for item in await session.outbox())
+
+
+async def _load_recent(session: Session, course: int, count: int) -> list[Poll]:
+    rows = await session.query(list_recent_polls, course, count)
+    records = await open_records(session, LessonPoll, rows)
+    return [Poll(course, record.row.slot, record.content) for record in records]
+
+
+async def load_history(session: Session, course: int) -> list[PollResult]:
+    """Return the results of a course's latest `HISTORY_LENGTH` polls, newest first (instructors)."""
+    polls = await _load_recent(session, course, HISTORY_LENGTH)
+    slots = asyncio.Semaphore(4)
+
+    async def load(poll: Poll) -> PollResult:
+        async with slots:
+            return await PollCounter(session, poll).load_result(compares=False)
+
+    results = {result.poll.id: result for result in await asyncio.gather(*map(load, polls))}
+    return [replace_fields(each, before=results.get(each.poll.content.repeats)) for each in results.values()]

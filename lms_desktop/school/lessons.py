@@ -1,0 +1,184 @@
+"""What a teacher puts on the students' screens during a lesson: an item of the course, and polls.
+
+A poll is a question that is answered at once and never graded. Every computer can read a `LessonPoll`, so it
+has no names, no totals and, until the teacher reveals it, no key. The key and the totals are in
+its `PollNotes`. Answers stay out of the log: see `client.lessons.answers`.
+
+Each poll has a slot of its own, and the one with the highest slot is current. A late Reveal, from a colleague
+or from an outbox, therefore cannot replace a newer question.
+"""
+
+from enum import IntEnum
+from typing import Annotated, Final
+
+from msgspec import Meta
+
+from lms_desktop.assessment.items import AnyBody
+from lms_desktop.assessment.prompts import PARTS, ItemPrompt, Line
+from lms_desktop.i18n import N_
+from lms_desktop.school.encrypted_items import EVERYONE, is_live_sql
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.queries import fetch_rows, query
+from lms_desktop.school.quizzes.quizzes import list_running_exams
+from lms_desktop.school.records import (
+    RECORDS_SQL,
+    Readers,
+    RecordBlob,
+    RecordContent,
+    RecordPolicy,
+    RecordRow,
+)
+from lms_desktop.school.remote import Remote, Scope
+from lms_desktop.school.schema import Database, Timestamp
+from lms_desktop.wire import Count, Record
+
+MAX_POLLS: Final = 20_000
+MAX_DELAY_MS: Final = 5 * 60_000
+"""A step that waited longer than this for a quorum is never shown, because the class has moved on."""
+ANSWER_TOPIC: Final = "poll-answer"
+ANSWER_TTL_S: Final = 86_400
+
+
+def answer_slot(course: int) -> bytes:
+    """Return the slot of the latest values that answer a course's polls. Poll IDs repeat between courses."""
+    return str(course).encode()
+
+
+class ShownItem(RecordContent):
+    """The item of the plan that the class should open, or 0 for none."""
+
+    TYPE = "shown-item"
+    EDITABLE = False
+    POLICY = RecordPolicy(
+        N_("Item shown to the class"),
+        Changes.LESSON,
+        readers=Readers.EVERYONE,
+        versions=1,
+        max_slots=1,
+        audited=False,
+        since=3,
+    )
+
+    plan_id: Count
+    shown_at: Timestamp
+
+
+class PollState(IntEnum):
+    """Only an open poll takes answers. Students do not see a closed one."""
+
+    OPEN = 0
+    REVEALED = 1
+    CLOSED = 2
+
+
+class LessonPoll(RecordContent):
+    """A question to the room. Its slot is its ID, which is higher than that of any earlier poll.
+
+    Attributes:
+        prompt: It has one field and no images. Its text is empty if the question was spoken.
+        repeats: The ID of the poll that this one asks again, or 0.
+        key: Set only once the poll has been revealed.
+        blob: The encoded images of the prompt.
+    """
+
+    TYPE = "lesson-poll"
+    EDITABLE = False
+    POLICY = RecordPolicy(
+        N_("Question to the class"),
+        Changes.LESSON,
+        readers=Readers.EVERYONE,
+        versions=1,
+        max_slots=MAX_POLLS,
+        audited=False,
+        since=3,
+    )
+
+    prompt: ItemPrompt
+    asked_at: Timestamp
+    state: PollState = PollState.OPEN
+    repeats: Count = 0
+    key: AnyBody | None = None
+    blob: RecordBlob | None = None
+
+
+class PollTotals(Record):
+    """The anonymous result of a poll. It has no typed text, which erasure could not find.
+
+    Attributes:
+        correct: How many answers were right, or None without a key.
+        options: How many students chose each option.
+        numbers: The most common numbers, each with how many students gave it.
+    """
+
+    answered: Count = 0
+    correct: Count | None = None
+    options: Annotated[tuple[Count, ...], PARTS] = ()
+    numbers: Annotated[tuple[tuple[Line, Count], ...], Meta(max_length=20)] = ()
+
+
+class PollNotes(RecordContent):
+    """What only instructors know of the poll whose ID is the slot. The totals outlast the answers."""
+
+    TYPE = "poll-notes"
+    EDITABLE = False
+    POLICY = RecordPolicy(
+        N_("Results of a question to the class"),
+        Changes.LESSON,
+        versions=1,
+        max_slots=MAX_POLLS,
+        audited=False,
+        since=3,
+    )
+
+    key: AnyBody | None = None
+    totals: PollTotals | None = None
+
+
+def _list_steps(db: Database, course: int, since: int) -> list[RecordRow]:
+    sql = f"""{RECORDS_SQL}
+        WHERE d.item = (
+            SELECT item FROM school_records
+            WHERE course = :course AND type = :type AND assignment = 0 AND student = 0
+            ORDER BY slot DESC, position DESC LIMIT 1)
+        AND {is_live_sql("ei")} AND d.edited_at >= :since AND ei.timestamp - d.edited_at <= {MAX_DELAY_MS}
+        AND NOT EXISTS (
+            SELECT 1 FROM school_lesson_ends l
+            JOIN school_staff f ON f.course = l.course AND f.person = l.author AND f."group" = 0
+            WHERE l.course = :course AND (l.timestamp, l.position) > (d.edited_at, d.position))"""
+    params = {"course": course, "since": since, "recipient": EVERYONE, "group": 0}
+    return [
+        row
+        for kind in (ShownItem, LessonPoll)
+        for row in fetch_rows(RecordRow, db.execute(sql, params | {"type": kind.TYPE}))
+    ]
+
+
+@query
+def list_lesson_steps(db: Database, course: int, since: int) -> list[RecordRow]:
+    """Return a course's current `ShownItem` and `LessonPoll`, if saved from `since` (Unix ms) on.
+
+    An instructor's End lesson takes down everything that came before it.
+    """
+    return _list_steps(db, course, since)
+
+
+@query(remote=Remote("student", rows=Scope.OWN_WORK))
+def list_own_lesson_steps(db: Database, student: int, since: int) -> list[RecordRow]:
+    """Return the `list_lesson_steps` of all of a student's courses, or nothing while they take an exam."""
+    sql = """
+        SELECT course FROM school_enrolments JOIN school_courses USING (course)
+        WHERE student = ? AND active AND NOT archived"""
+    courses = [course for (course,) in db.execute(sql, (student,))]
+    rows = [row for course in courses for row in _list_steps(db, course, since)]
+    return [] if rows and list_running_exams(db, student) else rows
+
+
+@query
+def list_recent_polls(db: Database, course: int, count: int) -> list[RecordRow]:
+    """Return a course's latest `count` polls, newest first."""
+    sql = f"""{RECORDS_SQL}
+        WHERE d.course = :course AND d.type = :type AND d.assignment = 0 AND d.student = 0
+            AND {is_live_sql("ei")}
+        ORDER BY d.slot DESC LIMIT :count"""
+    params = {"course": course, "type": LessonPoll.TYPE, "count": count, "recipient": EVERYONE, "group": 0}
+    return fetch_rows(RecordRow, db.execute(sql, params))
