@@ -1,6 +1,6 @@
 """The teacher's End lesson button."""
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
 from PySide6.QtWidgets import QPushButton
 
@@ -11,10 +11,18 @@ from lms_desktop.views.widgets.common import button
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
 
 
-def end_lesson_button(page: Page, object_name: str, course_id: Callable[[], int]) -> QPushButton:
-    """Create a button that signs a course's students out."""
+def end_lesson_button(
+    page: Page,
+    object_name: str,
+    course_id: Callable[[], int],
+    *,
+    before: Callable[[], Awaitable[None]] | None = None,
+) -> QPushButton:
+    """Create a button that signs a course's students out. `before` runs once the user has confirmed."""
 
     async def end() -> None:
+        if before is not None:
+            await before()
         result = await end_lesson(page.session, course=course_id())
         if result.is_pending:
             page.messages.warning(

@@ -111,7 +111,13 @@ def _find_pending_work(window: AppWindow) -> _PendingWork | None:
         return _PendingWork("the node to catch up")
     if any(dialog.isVisible() for dialog in window.findChildren(Dialog, "grade_changes")):
         return None  # the task that opened it waits for the user
-    for owner in (window, shell, *shell.findChildren(Page), *shell.findChildren(CourseworkEditor)):
+    for owner in (
+        window,
+        shell,
+        shell.lesson_bar,
+        *shell.findChildren(Page),
+        *shell.findChildren(CourseworkEditor),
+    ):
         if owner.tasks.running:
             return _PendingWork(f"a task of {type(owner).__name__}", owner, lambda busy: busy.tasks.running)
     checks: tuple[tuple[type[QObject], Callable[[Any], object]], ...] = (

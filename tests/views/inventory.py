@@ -88,7 +88,7 @@ def reachable_routes(actor: Actor) -> list[Route]:
             course,
             material,
             Route("grading", assignment),
-            Route("live", assignment),
+            Route("live", page.row.course, item=assignment),
             Route("edit_coursework", assignment),
             Route("gradebook", page.row.course),
             Route("coursework", assignment, "Task"),

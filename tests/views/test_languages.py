@@ -189,7 +189,7 @@ TOURS = {
     "quiz results": lambda camera, actor: quiz_result_screens(camera, actor.school),
     "paper scoring": lambda camera, actor: paper_scoring_screens(camera, actor.school),
     "item bank": lambda camera, actor: item_bank_screens(camera, actor.window),
-    "workspace and live class": lambda camera, actor: workspace_screens(
+    "workspace and lesson": lambda camera, actor: workspace_screens(
         camera, actor.school, actor.window, load_course(actor).row.course
     ),
 }

@@ -180,6 +180,11 @@ def _skip_reason(
     return "" if any(file.entry.size and not file.is_starter for file in files) else _("No changes yet")
 
 
+async def read_collectable(session: Session, work: CollectableWork, file: WorkspaceFile) -> bytes:
+    """Return the content of one of `work.files`. Raises `ClientError` if it is unavailable or damaged."""
+    return work.typed if file.key == b"" else await storage.read_file(session, file)
+
+
 async def collect_work(session: Session, work: CollectableWork) -> OutboxItem:
     """Queue one student's files as their submission. If they have submitted since the preview, theirs counts.
 
@@ -188,10 +193,7 @@ async def collect_work(session: Session, work: CollectableWork) -> OutboxItem:
     """
     row = work.row
     contents = [
-        (
-            replace(file.entry, executable=False),
-            work.typed if file.key == b"" else await storage.read_file(session, file),
-        )
+        (replace(file.entry, executable=False), await read_collectable(session, work, file))
         for file in work.files
     ]
     if work.kept and row.current_version is not None:

@@ -21,12 +21,15 @@ from lms_desktop.school.encrypted_items import ItemPlaintext
 from lms_desktop.school.machines.machines import list_machine_identities
 from lms_desktop.school.records import list_records
 from lms_desktop.school.schema import Timestamp
+from lms_desktop.school.submissions.submission_status import list_assignment_statuses
 from lms_desktop.school.workspaces.workspaces import LoweredHand, WorkspaceCheckpoint
 from lms_desktop.wire import Count
 
 ABSENT_AFTER_MS: Final = 60_000
 _PRESENCE_TTL_S: Final = 14 * 86_400
 _HAND_TTL_S: Final = 2 * 3_600
+_SKEW_MS: Final = 5_000
+"""A hand's own time is believed unless it is this much later than its arrival, as after a wrong clock."""
 
 
 class LessonPresence(ItemPlaintext):
@@ -136,7 +139,10 @@ class PresenceReporter:
 
 
 async def _read_hands(session: Session, row: AssignmentRow, student: int = 0) -> dict[int, tuple[int, int]]:
-    """Return (request, milliseconds waited) by student, the longest wait first."""
+    """Return (request, milliseconds waited) by student, the longest wait first.
+
+    A hand comes down when staff lower it, when the work is submitted, and when its grade is released.
+    """
     values = [
         value for value in (await read_saved(session, row, RaisedHand, student)).values if value[1].request
     ]
@@ -150,6 +156,18 @@ async def _read_hands(session: Session, row: AssignmentRow, student: int = 0) ->
         student=student or None,
         skip_locked=True,
     )
+    students = tuple(received.value.author for received, _hand in values)
+    statuses = await session.query(
+        list_assignment_statuses, row.assignment, session.person.number, students=students
+    )
+    settled = {status.student: max(status.submitted or 0, status.released_at or 0) for status in statuses}
+    now = await session.now_ms()
+    values = [
+        (received, hand)
+        for received, hand in values
+        if settled.get(received.value.author, 0)
+        <= min(received.value.takeover, now - received.age_ms + _SKEW_MS)
+    ]
     lowered = {(record.row.student, record.content.request) for record in records}
     return {
         received.value.author: (hand.request, received.age_ms)
@@ -199,8 +217,16 @@ async def load_activity(
     }
 
 
-async def list_raised_hands(session: Session) -> list[AssignmentRow]:
-    """Return the assignment of each raised hand in the courses that the user teaches, longest wait first."""
+@dataclass(frozen=True, slots=True)
+class HelpRequest:
+    """A raised hand, and the assignment that it is about."""
+
+    row: AssignmentRow
+    activity: StudentActivity
+
+
+async def list_raised_hands(session: Session) -> list[HelpRequest]:
+    """Return the raised hands in the courses that the user teaches, longest wait first."""
     values = await read_values(session, RaisedHand.TYPE, 0, thorough=False)
     if not values:
         return []
@@ -211,8 +237,10 @@ async def list_raised_hands(session: Session) -> list[AssignmentRow]:
             if row.course in taught and (hands := await _read_hands(session, row)):
                 members = await session.query(list_members, row.course, tuple(hands))
                 activity = await load_activity(session, row, [member.person for member in members])
-                waits += [(student.waited_ms, row) for student in activity.values() if student.queue_position]
-    return [row for _waited_ms, row in sorted(waits, key=lambda wait: -wait[0])]
+                waits += [
+                    HelpRequest(row, student) for student in activity.values() if student.queue_position
+                ]
+    return sorted(waits, key=lambda wait: -wait.activity.waited_ms)
 
 
 async def lower_hand(session: Session, row: AssignmentRow, activity: StudentActivity) -> WriteResult:

@@ -106,7 +106,7 @@ class CourseworkPage(Page):
         restore.clicked.connect(lambda: self.tasks.start(self._restore(), busy=restore))
         self._deleted = Banner("", "warning", restore)
         self._preview = button(_("View as student"), "coursework.preview", on_click=self._open_preview)
-        self._live = button(_("Live class view"), "coursework.live", on_click=partial(self._open, "live"))
+        self._live = button(_("Follow in a lesson"), "coursework.live", on_click=self._open_lesson)
         self._grade = button(
             pgettext("verb", "&Grade"), "coursework.grade", on_click=partial(self._open, "grading")
         )
@@ -419,6 +419,11 @@ class CourseworkPage(Page):
     def _open(self, screen: str) -> None:
         assert self.work is not None
         self.context.navigate(Route(screen, self.work.record, self.work.content.title))
+
+    def _open_lesson(self) -> None:
+        assert self.work is not None
+        assert self.work.row is not None
+        self.context.navigate(Route("live", self.work.row.course, item=self.work.record))
 
     def _open_print_dialog(self) -> None:
         assert self.work is not None

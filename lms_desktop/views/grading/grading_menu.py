@@ -43,7 +43,7 @@ class GradingMenu:
             _("&More"),
             (
                 ("assignment", "assignment", _("&View assignment"), self.view_assignment),
-                ("live", "people", _("&Live class view"), self.open_live_view),
+                ("live", "people", _("Follow in a &lesson"), self.open_live_view),
                 ("download", "download", _("&Download all submissions ..."), self.download),
                 ("download_scripts", "download", _("&Download all scripts ..."), self.download),
                 ("scripts", "upload", _("&Scripts"), open_pile),
@@ -94,7 +94,7 @@ class GradingMenu:
         """Show who is working on the assignment now."""
         if self.grading_list is not None:
             row = self.grading_list.row
-            self._page.context.navigate(Route("live", row.assignment, row.content.title))
+            self._page.context.navigate(Route("live", row.course, item=row.assignment))
 
     def view_assignment(self) -> None:
         """Show the instructions, attachments and rubric as students see them."""

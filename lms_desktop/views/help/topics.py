@@ -47,7 +47,7 @@ PAGE_TOPICS = {
     "coursework": "guides/instructor.md#track-submissions-and-change-deadlines",
     "coursework.submissions": "guides/instructor.md#track-submissions-and-change-deadlines",
     "coursework.rubric": "guides/instructor.md#grade-with-a-rubric",
-    "live": "guides/instructor.md#follow-a-lesson-and-collect-work",
+    "live": "guides/running-a-class.md#teach-a-lesson",
     "grading": "guides/instructor.md#grade-submissions",
     "staff_questions": "guides/instructor.md#answer-questions",
     "tutor": "guides/instructor.md#manage-the-tutor",

@@ -13,6 +13,7 @@ class Intervals:
         receipt_poll_ms: Between requests for a receipt whose submission is not replicated yet.
         index_poll_ms: Between requests for the status of materials that the tutor has not indexed yet.
         hand_poll_ms: Between counts of the raised hands for the top bar.
+        answer_poll_ms: Between reads of the answers to an open question to the class.
     """
 
     sidebar_debounce_ms: int = 1_000
@@ -20,3 +21,4 @@ class Intervals:
     receipt_poll_ms: int = 5_000
     index_poll_ms: int = 3_000
     hand_poll_ms: int = 10_000
+    answer_poll_ms: int = 300

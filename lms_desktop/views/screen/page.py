@@ -38,6 +38,8 @@ LOADING_INDICATOR_DELAY_MS = 300
 RELOAD_DELAY_MS = 60
 PLAYING_PROPERTY = "playing"
 """A Qt property that is true on a widget while it plays a recording."""
+PROJECTED_PROPERTY = "projected"
+"""A Qt property that is true on a window for the class, which projector mode leaves open."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,6 +101,8 @@ class PageContext:
         rewrapper: Rewraps students' earlier work in the courses that the user teaches.
         scan_imports: The current or last import of scans, by assignment. Stopped on lock.
         group_filters: The ID of the group that each course's pages show, by course. None shows all.
+        shell: The parent for a window that outlives the page.
+        projected_answers: The typed answers that the teacher has picked for the projector, by poll ID.
     """
 
     session: Session
@@ -119,9 +123,12 @@ class PageContext:
     rewrapper: Rewrapper
     intervals: Intervals
     workspaces: WorkspaceManager
+    shell: QWidget
+    toggle_projector: Callable[[], None]
     plan_views: dict[int, PlanViewState] = field(default_factory=dict)
     scan_imports: dict[int, ScanImportJob] = field(default_factory=dict)
     group_filters: dict[int, int | None] = field(default_factory=dict)
+    projected_answers: dict[int, frozenset[str]] = field(default_factory=dict)
 
     @property
     def zone(self) -> str:

@@ -1,7 +1,9 @@
 """Projector mode. Only pages that declare `can_project` are shown, so a new page cannot leak by omission."""
 
+from collections.abc import Callable
+
 from lms_desktop.i18n import _
-from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.page import Page, PageContext, Route, import_page
 from lms_desktop.views.widgets.common import EmptyState
 
 
@@ -17,3 +19,10 @@ class ProjectorCover(Page):
                 _("This page can show names or grades. Press F9 to see it."),
             )
         )
+
+
+def projected_page(route: Route) -> Callable[[PageContext, Route], Page]:
+    """Return the class to show in place of a page that cannot be projected."""
+    if route.name in ("course", "student_view"):
+        return import_page("lessons.projector", "ProjectedPlanPage")
+    return ProjectorCover

@@ -4,9 +4,8 @@ from PySide6.QtCore import QTimer
 
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.session import Role
-from lms_desktop.client.workspaces.presence import list_raised_hands
+from lms_desktop.client.workspaces.presence import HelpRequest, list_raised_hands
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.widgets.common import button, relabel, restyle
 from lms_desktop.views.widgets.screen_reader import announce
@@ -19,9 +18,9 @@ class RaisedHandsIndicator:
     def __init__(self, context: PageContext) -> None:
         self._context = context
         self._tasks = TaskScope(context.messages)
-        self._hands: list[AssignmentRow] = []
-        title = _("Live class view")
-        self.button = button(title, "header.hands", kind="pill", tooltip=title, on_click=self._open_live_view)
+        self._hands: list[HelpRequest] = []
+        title = _("Lesson")
+        self.button = button(title, "header.hands", kind="pill", tooltip=title, on_click=self._open_lesson)
         restyle(self.button, tone="warning")
         self.button.hide()
         self._timer = QTimer(self.button, interval=context.intervals.hand_poll_ms)
@@ -50,6 +49,6 @@ class RaisedHandsIndicator:
         if count > before:
             announce(self.button, text)
 
-    def _open_live_view(self) -> None:
-        first = self._hands[0]
-        self._context.navigate(Route("live", first.assignment, first.content.title))
+    def _open_lesson(self) -> None:
+        first = self._hands[0].row
+        self._context.navigate(Route("live", first.course, item=first.assignment))

@@ -45,9 +45,10 @@ from lms_desktop.views.shell.inbox import (
     route_for_item,
     show_kit_notice,
 )
+from lms_desktop.views.shell.lesson_bar import LessonBarSlot
 from lms_desktop.views.shell.lesson_end import LessonEndWatcher
 from lms_desktop.views.shell.pending_saves import PendingSaves
-from lms_desktop.views.shell.projector import ProjectorCover
+from lms_desktop.views.shell.projector import ProjectorCover, projected_page
 from lms_desktop.views.shell.raised_hands import RaisedHandsIndicator
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.shell.sidebar import NAV_ICONS, NAV_ITEMS, PAGES, Sidebar
@@ -121,7 +122,10 @@ class Shell(QWidget):
             rewrapper=Rewrapper(session),
             intervals=intervals,
             workspaces=WorkspaceManager(session, self.refresh_edited_files),
+            shell=self,
+            toggle_projector=self.toggle_projector,
         )
+        self.lesson_bar = LessonBarSlot(self.context)
         session.confirm_commands = partial(confirm_commands, self, self.context)
         self._exam = ExamMode(self, self.context, self._on_exam_changed)
         self._jobs = BackgroundJobs(self, self.context, self.tasks, lambda: self.page is not None)
@@ -152,7 +156,7 @@ class Shell(QWidget):
         page_area = FillScrollArea(self._pages)
         self._cover = CatchUpCover(page_area)
         self._cover.lifted.connect(self._on_cover_lifted)
-        body = vbox(self._header, vbox(page_area, self._cover, gap=0), gap=0, stretch=1)
+        body = vbox(self._header, vbox(page_area, self._cover, gap=0), self.lesson_bar, gap=0, stretch=1)
         self.setLayout(hbox(self.sidebar, body, gap=0, stretch=1))
         self._bridge = EventBridge(self)
         self._bridge.received.connect(self._on_event)
@@ -166,7 +170,7 @@ class Shell(QWidget):
         self._refresh_debouncer = ReloadTimer(
             self, self.tasks, "navigation", self._apply_inbox_changes, intervals.sidebar_debounce_ms
         )
-        self.refresh_navigation()
+        self.refresh()
         self.navigate(self._home)
 
     @property
@@ -182,6 +186,7 @@ class Shell(QWidget):
         shortcut(self, PROJECTOR_KEY, self.toggle_projector)
         shortcut(self, "F5", self.refresh)
         shortcut(self, "F6", self._focus_next_pane)
+        shortcut(self, "F8", self.lesson_bar.toggle_focus)
         shortcut(self, "Ctrl+K", self.show_palette)
         shortcut(self, "?", self.show_shortcuts)
         for number in range(1, 10):
@@ -257,10 +262,14 @@ class Shell(QWidget):
             self._route = route
             if self.page is not None:
                 self._show_page(route)
+        self._allow_lesson_bar()
         self._header.back.hide()
         self._header.search.setVisible(route is None)
         self._header.help.setVisible(route is None)
         self._fit_sidebar()
+
+    def _allow_lesson_bar(self) -> None:
+        self.lesson_bar.set_allowed(not self.is_in_exam and self._route.name != "attempt")
 
     @property
     def is_in_exam(self) -> bool:
@@ -297,7 +306,7 @@ class Shell(QWidget):
     def _show_page(self, route: Route) -> None:
         page_class = import_page(*PAGES[route.name])
         if self.is_projecting and not getattr(page_class, "can_project", False):
-            page_class = ProjectorCover
+            page_class = projected_page(route)
         old = self.page
         self.page = page_class(self.context, route)
         self.page.set_projecting(self.is_projecting)
@@ -306,6 +315,7 @@ class Shell(QWidget):
         self.page.loaded.connect(self._announce_page)
         self.page.rerouted.connect(self._on_rerouted)
         self._route = route
+        self._allow_lesson_bar()
         self._update_title()
         self._pages.addWidget(self.page)
         self._pages.setCurrentWidget(self.page)
@@ -403,6 +413,7 @@ class Shell(QWidget):
         self.session.feature_state(GradeCache).clear()
         self.context.attention.invalidate()
         self.refresh_navigation()
+        self.lesson_bar.refresh()
         if self.page is not None:
             self.page.refresh()
 
@@ -417,6 +428,7 @@ class Shell(QWidget):
         if self.page is not None:
             self._show_page(self._route)  # a reload would show the outdated content meanwhile
             self.refresh_navigation()
+            self.lesson_bar.refresh()
 
     def _refresh_if_unlocked(self) -> None:
         if not self.session.locked:
@@ -548,6 +560,7 @@ class Shell(QWidget):
 
     def _on_changes(self, changes: ChangeSet) -> None:
         self.context.attention.note_changes(changes)
+        self.lesson_bar.on_changes(changes)
         if inbox_changes := changes.select(inbox_api.INBOX_CHANGES):
             self._inbox_changes |= inbox_changes
             self._refresh_debouncer.schedule()
@@ -664,6 +677,7 @@ class Shell(QWidget):
     async def suspend(self, timeout_s: float = 2.0) -> None:
         """Close the page, cancel tutor requests and wait for running tasks. Call before wiping the keys."""
         self._checkpoint_timer.stop()
+        self.lesson_bar.stop()
         if self.page is not None:
             self.page.close_page()
             self._pages.removeWidget(self.page)
@@ -691,6 +705,7 @@ class Shell(QWidget):
         self._show_page(self._route)
         self._jobs.report_signed_in()
         self.refresh_navigation()
+        self.lesson_bar.refresh()
         self.context.deferred_dialogs.mark_present()
 
     def shutdown(self) -> None:
@@ -698,6 +713,7 @@ class Shell(QWidget):
         self._unsubscribe()
         self.conditions.transfers.stop()
         self.lesson_end.stop()
+        self.lesson_bar.stop()
         self._hands.stop()
         self.context.workspaces.stop()
         self._exam.restore_window()

@@ -17,6 +17,7 @@ GLOBAL_SHORTCUTS = (
     (N_("Alt+Enter"), N_("Open the selected student's page (staff)")),
     ("F5", N_("Refresh")),
     ("F6", N_("Switch between sidebar and page")),
+    ("F8", N_("Go to the lesson's question, and back (students)")),
     ("F9", N_("Hide names and grades (staff)")),
     (N_("Esc"), N_("Dismiss the latest message")),
     ("Ctrl+L", N_("Lock")),

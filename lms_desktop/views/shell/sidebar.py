@@ -63,7 +63,7 @@ PAGES = {
     "assignment": ("submissions.assignment_page", "AssignmentPage"),
     "attempt": ("quizzes.attempts.attempt_page", "AttemptPage"),
     "quiz_review": ("quizzes.attempts.review", "QuizReviewPage"),
-    "live": ("workspaces.live_class", "LiveClassPage"),
+    "live": ("lessons.page", "LiveLessonPage"),
     "grades": ("submissions.grades", "MyWorkPage"),
     "grading": ("grading.grading_page", "GradingPage"),
     "unclear_marks": ("quizzes.monitor.unclear_marks", "UnclearMarksPage"),

@@ -709,9 +709,11 @@ class AppWindow(QWidget):
         self._dismiss_popups()
 
     def _dismiss_popups(self) -> None:
+        from lms_desktop.views.screen.page import PROJECTED_PROPERTY  # not needed before sign-in
+
         self.toasts.clear()
         for dialog in self.findChildren(QWidget):
-            if dialog.isWindow() and dialog.isVisible():
+            if dialog.isWindow() and dialog.isVisible() and not dialog.property(PROJECTED_PROPERTY):
                 suspend_dialog(dialog)
 
     def _person(self) -> Person | None:

@@ -28,6 +28,7 @@ from lms_desktop.client.grading.release.grade_release import preview_release
 from lms_desktop.client.grading.release.resubmission import return_for_resubmission
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.keys.encryption import GradeContent
+from lms_desktop.client.lessons.class_state import progress_badge
 from lms_desktop.client.messages.sending import list_non_submitters
 from lms_desktop.client.overview.calendar import load_calendar
 from lms_desktop.client.overview.dashboard import load_instructor_overview, load_student_overview
@@ -40,7 +41,7 @@ from lms_desktop.client.students.concerns import list_missing_work
 from lms_desktop.client.submissions.labels import assignment_badge
 from lms_desktop.client.submissions.student_assignment import load_assignment_details, mark_grade_seen
 from lms_desktop.client.tutor.record_answers import answer_from_records
-from lms_desktop.client.workspaces.presence import LessonPresence, StudentActivity
+from lms_desktop.client.workspaces.presence import LessonPresence
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType
 from lms_desktop.school.deadlines import DAY
@@ -48,7 +49,6 @@ from lms_desktop.views.gradebook.grid import cell_appearance
 from lms_desktop.views.grading.grading_status import grading_badge, needs_grading
 from lms_desktop.views.grading.submission_details import describe_work
 from lms_desktop.views.quizzes.monitor.students import MonitorRow
-from lms_desktop.views.workspaces.live_class import LiveRow
 from tests.e2e.lab import Classroom, submit_claiming, submit_file
 from tests.support.async_tests import async_test
 from tests.support.files.archives import export_archive
@@ -291,7 +291,6 @@ class Scenario:
         path = self.folder / "export.csv"
         overview = await load_instructor_overview(self.staff)
         overdue = {row.assignment for row in overview.missing if row.student == self.student}
-        idle = StudentActivity(self.student, LessonPresence(), "", 0, 0, 0)
         for work, case in self.cases.items():
             graded = await grading_row(self.staff, work, self.student)
             yield "grading", case, grading_badge(graded)[0], case.grader
@@ -299,11 +298,9 @@ class Scenario:
             if case.grader in ("Not required", "Not assigned", "Exempt", "Practice"):
                 yield "grading form", case, describe_work(graded, "UTC").startswith(case.grader), True
             if self.kind == "files":
-                live, _tone = LiveRow(graded, idle, "", (0, 0), "").status
+                live, _tone = progress_badge(graded, LessonPresence())
                 is_owed = case.student in ("Missing", "Not submitted", "Not open yet", "Closed")
-                yield "live class", case, live == "Not started", is_owed
-                projected, _tone = LiveRow(graded, idle, "", (0, 0), "", is_projected=True).status
-                yield "projector", case, projected in ("Exempt", "Not assigned", "Graded"), False
+                yield "lesson", case, live == "Not started", is_owed
             await export_grades(self.staff, assignment=work, path=path)
             yield "grades CSV", case, first_row(path)["status"], case.exported
             listing = await load_submission_list(self.staff, assignment=work)

@@ -9,6 +9,7 @@ from typing import Any
 
 from PySide6.QtGui import QAction, QDesktopServices
 
+from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.demo.content.programming import SOLUTION, STARTER, TITLE
 from lms_desktop.demo.school import DemoSchool, due_in_days
 from lms_desktop.resources import resource
@@ -78,9 +79,10 @@ async def teach(school: DemoSchool) -> None:
     print("continued at another computer", flush=True)
 
     omar = await sit_down(school, "A", "omar")
-    omar.shell.navigate(Route("live", assignment, TITLE))
+    course = (await get_assignment(omar.shell.session, assignment)).course
+    omar.shell.navigate(Route("live", course, item=assignment))
     await eventually(
-        lambda: [(row.computer_name, row.tests) for row in omar.page.table.rows.rows] == [("D", (3, 3))],
+        lambda: [(tile.detail[:4], tile.tests) for tile in omar.page.tiles.tiles] == [("on D", (3, 3))],
         "Mia",
     )
     await omar.click("live.collect")

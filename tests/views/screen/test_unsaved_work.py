@@ -50,6 +50,8 @@ WITHOUT_AUTOSAVE = {
     **dict.fromkeys(("_PlacePageDialog", "IdentifyPageDialog"), "a question about the page that is shown"),
     "AppointmentDialog": "nobody is signed in, so there is no key to encrypt an autosave with",
     "CrashDialog": "read-only",
+    "AskDialog": "a question for this minute, which must not come back in a later lesson",
+    "SavedWorkDialog": "chooses what to view",
     "UnsentWorkDialog": "read-only, apart from a passphrase",
     "PairDeviceDialog": "a confirmation with the passphrase",
     "PairingCodeDialog": "read-only",

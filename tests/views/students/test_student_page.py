@@ -178,7 +178,6 @@ def test_every_list_opens_the_page_and_back_returns_to_the_same_row(open_app) ->
         Route("course", course, "", "people"): lambda: omar.page.table,
         Route("coursework", work): lambda: omar.page.submission_list.table,
         Route("grading", work): lambda: omar.page.list,
-        Route("live", work): lambda: omar.page.table,
         Route("read_status", details.materials[0].material): lambda: omar.page.table,
         Route("staff_questions"): lambda: omar.page.list,
     }
@@ -235,12 +234,10 @@ def test_hidden_names_have_no_link(open_app) -> None:
     press_alt_enter(omar, omar.page.list)
     assert not isinstance(omar.page, StudentPage)
 
-    go(omar, Route("live", work))
-    omar.window.shell.toggle_projector()
-    page = omar.page
-    page.table.selectRow(0)
-    press_alt_enter(omar, page.table)
-    assert omar.page is page
+    go(omar, Route("live", first_book(omar).course.course))
+    press_alt_enter(omar, omar.page.tiles)
+    omar.settle()
+    assert isinstance(omar.page, StudentPage)
 
 
 def test_failing_student_has_one_row_for_all_courses(open_app) -> None:

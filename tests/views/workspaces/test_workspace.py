@@ -1,4 +1,4 @@
-"""The workspace panel, the live class view and projector mode."""
+"""The workspace panel, the Lesson page and projector mode."""
 
 import os
 import re
@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.workspaces.import_export import read_files
+from lms_desktop.views.lessons.tiles import StudentTile
 from tests.e2e.lab import sign_in
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import OpenApp
@@ -232,17 +233,24 @@ def test_staff_follow_the_class_and_collect_with_names_hidden(open_app: OpenApp,
     navigate(omar, "grading", assignment)
     omar.choose_menu_item("grading.more", "grading.more.live")
     omar.settle()
-    omar.wait_for_text("1 started  ·  0 submitted  ·  1 waiting for help")
-    model = omar.page.table.rows
+    omar.wait_for_text("1 started  ·  0 submitted")
+    omar.wait_for_text("1 waiting for help  ·  1. Zofia")
 
-    def first_row() -> str:
-        return " ".join(model.index(0, column).data() for column in range(model.columnCount()))
+    def zofias_tile() -> StudentTile:
+        return next(tile for tile in omar.page.tiles.tiles if "Zofia" in tile.name)
 
-    omar.wait_until(lambda: "Zofia" in first_row() and "A Started 2 / 5" in first_row())
+    omar.wait_until(
+        lambda: "number 1 in line, Started, 2 of 5 tests passed, on A" in zofias_tile().description
+    )
+    omar.page.tiles.opened.emit(zofias_tile())
+    view = omar.dialog("saved_work").view
+    omar.wait_until(lambda: view.has_file)
+    assert omar.run(view.data()) == (folder / "main.py").read_bytes()
+    omar.press("saved_work.ok")
     omar.press_keys("F9")
-    assert not any(text in first_row() for text in ("Zofia", "2 / 5"))
+    assert ("Zofia" in omar.visible_text(), omar.page.tiles.isVisible()) == (False, False)
     omar.press("live.lower")
-    omar.wait_for_text("0 waiting for help")
+    omar.wait_for_text("No hands are raised")
     omar.press("live.collect")
     dialog = omar.dialog("collect")
     omar.wait_until(dialog.submit_button.isEnabled)
@@ -253,9 +261,8 @@ def test_staff_follow_the_class_and_collect_with_names_hidden(open_app: OpenApp,
     assert zofia.page._collected_banner.isVisible()  # The history is below the fold.
     assert "Not submitted" not in zofia.visible_text()
     zofia.wait_until(lambda: re.search("Collected from Zofia .* by Omar", zofia.visible_text()))
-    omar.press("live.grade")
-    omar.wait_for_text("Hidden for the projector")
     omar.window.toggle_projector()
+    omar.press("live.grade")
     omar.wait_for_text("Collected by staff. The device claims that it was last saved today")
 
 

@@ -1,0 +1,88 @@
+"""Who is in the lesson, who waits for help, and how far each student is in one assignment."""
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from lms_desktop.client.attendance.signed_in import list_signed_in
+from lms_desktop.client.courses.groups import CourseGroups
+from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.grading.grading_list import GradingList, GradingRow
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.status_labels import state_badge
+from lms_desktop.client.workspaces.presence import (
+    HelpRequest,
+    LessonPresence,
+    StudentActivity,
+    list_raised_hands,
+    load_activity,
+)
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.assignments import AssignmentRow, list_assignments
+from lms_desktop.school.courses.courses import CourseRow, MemberRow, list_members
+from lms_desktop.school.submissions.work_status import WorkState
+
+
+@dataclass(frozen=True, slots=True)
+class ClassState:
+    """What the students' apps report. None of it is in the log, so it has to be polled.
+
+    Attributes:
+        activity: By student, in the assignment that the teacher follows.
+        hands: In all of the course's assignments, the longest wait first.
+    """
+
+    signed_in: frozenset[int]
+    activity: Mapping[int, StudentActivity]
+    hands: Sequence[HelpRequest]
+
+    def is_here(self, student: int) -> bool:
+        """Return whether the student's app is open. Laptops report that only for an assignment."""
+        is_working = student in self.activity and self.activity[student].presence.is_present
+        is_waiting = any(hand.activity.student == student for hand in self.hands)
+        return student in self.signed_in or is_working or is_waiting
+
+
+async def load_class_state(session: Session, course: int, work: GradingList | None) -> ClassState:
+    """Read the reports of a course's students, with their progress in `work`. It needs no quorum."""
+
+    async def load_progress() -> dict[int, StudentActivity]:
+        if work is None:
+            return {}
+        students = [row.student for row in work.rows if row.is_listed and not row.is_inactive]
+        return await load_activity(session, work.row, students)
+
+    signed_in, activity, hands = await asyncio.gather(
+        list_signed_in(session), load_progress(), list_raised_hands(session)
+    )
+    return ClassState(frozenset(signed_in), activity, [hand for hand in hands if hand.row.course == course])
+
+
+async def list_taught_students(session: Session, course: CourseRow, groups: CourseGroups) -> list[MemberRow]:
+    """Return a course's students by name. A teaching assistant gets only those of their `groups`."""
+    own = {student for group in groups.groups for student in group.students}
+    members = await session.query(list_members, course.course)
+    return [member for member in members if not member.staff and (course.is_staff or member.person in own)]
+
+
+async def list_followable_work(session: Session, course: int) -> list[AssignmentRow]:
+    """Return the published assignments whose progress students' apps report."""
+    rows = await session.query(list_assignments, course)
+    return [row for row in rows if row.quiz is None and row.content.kind.has_workspaces and not row.archived]
+
+
+def progress_badge(row: GradingRow, presence: LessonPresence) -> tuple[str, str]:
+    """Return the (text, tone) of a student's progress, such as "Started" or "Submitted"."""
+    work = row.status_at(now_ms()).without_drafts()
+    version = row.current_version
+    if version is not None and version.is_collected:
+        return _("Collected"), "success"
+    if work.is_received:
+        return state_badge(WorkState.SUBMITTED, row.kind)
+    if work.held:
+        return state_badge(work.held, row.kind)
+    if presence.has_started:
+        return _("Started"), "accent"
+    if work.is_outstanding:
+        return _("Not started"), ""
+    return state_badge(work.state, row.kind)

@@ -1,0 +1,549 @@
+"""The Lesson page: the whole class at a glance, and everything that a teacher does while teaching."""
+
+import contextlib
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
+
+from PySide6.QtCore import Qt, QTimer
+from PySide6.QtGui import QGuiApplication, QResizeEvent
+from PySide6.QtWidgets import QHBoxLayout, QMenu
+
+from lms_desktop.client.courses.course import get_course
+from lms_desktop.client.courses.groups import load_course_groups
+from lms_desktop.client.errors import ClientError, InvalidInputError
+from lms_desktop.client.formatting import format_time_ago, now_ms
+from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
+from lms_desktop.client.lessons import teaching
+from lms_desktop.client.lessons.class_state import (
+    ClassState,
+    list_followable_work,
+    list_taught_students,
+    load_class_state,
+    progress_badge,
+)
+from lms_desktop.client.lessons.questions import PollQuestion
+from lms_desktop.client.plan.plan_labels import item_icon
+from lms_desktop.client.workspaces.presence import HelpRequest, StudentActivity, lower_hand
+from lms_desktop.i18n import N_, _, ngettext, pgettext
+from lms_desktop.protocol.local import OutboxItem
+from lms_desktop.school.courses.courses import CourseRow, MemberRow
+from lms_desktop.school.courses.plan import NO_SECTION
+from lms_desktop.school.lessons import LessonPoll
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.attendance.routes import lesson_route
+from lms_desktop.views.end_lesson import end_lesson_button
+from lms_desktop.views.lessons.ask_dialog import AskDialog
+from lms_desktop.views.lessons.feed import LessonFeed
+from lms_desktop.views.lessons.history import PollHistoryDialog
+from lms_desktop.views.lessons.poll_panel import KEY_TASK, LessonAction, PollButtons, PollPanel
+from lms_desktop.views.lessons.projector import LessonScreen, ProjectorWindow, public_items
+from lms_desktop.views.lessons.saved_work import SavedWorkDialog
+from lms_desktop.views.lessons.tiles import ClassTiles, StudentTile
+from lms_desktop.views.quizzes.monitor.dialogs import send
+from lms_desktop.views.quizzes.monitor.students import format_duration
+from lms_desktop.views.screen.group_filter import GroupFilter
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.student_links import open_student
+from lms_desktop.views.widgets.common import (
+    Banner,
+    ElidedLabel,
+    button,
+    escape_mnemonics,
+    hbox,
+    label,
+    relabel,
+    reserve_space,
+    restyle,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.icons import icon
+from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.lists import attach_lazy_menu
+from lms_desktop.views.workspaces.collect_dialog import CollectDialog
+
+CLASS_POLL_MS = 3_000
+SHOWN_TITLE_PX = 170
+NARROW_PX = 1_100
+
+
+def _name_computer(activity: StudentActivity) -> str:
+    """A computer's bare name, such as "B", could be taken for an answer."""
+    return _("on {computer}").format(computer=activity.computer) if activity.computer else ""
+
+
+class LiveLessonPage(Page):
+    """`route.key` is the course's ID. `route.item` may be that of the assignment to follow.
+
+    The page keeps nothing of its own, so a colleague sees the same lesson, and the teacher can continue on
+    another computer. In projector mode, a `LessonScreen` replaces the tiles and the teacher's chart.
+    """
+
+    reload_on = Changes.SUBMISSIONS | Changes.ASSIGNMENTS | Changes.PEOPLE | Changes.COURSES | Changes.GRADES
+    can_project = True
+    needs_full_width = True
+    shortcut_help = (
+        (N_("Enter"), N_("Open the student's saved work")),
+        ("Alt+Enter", N_("Open the student's page")),
+    )
+
+    _course: CourseRow
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self.course_id = self._course_id = route.key
+        self._followed: int | None = route.item
+        """The ID of the assignment whose progress the tiles show, 0 for none, or None for the shown one."""
+        self._wanted = 0
+        self._work: GradingList | None = None
+        self._students: Sequence[MemberRow] = ()
+        self._state: ClassState | None = None
+        self._is_projecting = False
+        self._is_waiting = False
+        self.feed = LessonFeed(self, context, route.key)
+        self.feed.changed.connect(self._on_step)
+        self.tiles = ClassTiles()
+        self.tiles.opened.connect(self._open_work)
+        self.tiles.student_opened.connect(lambda tile: open_student(context, tile.student, tile.name))
+        self.screen_view = LessonScreen(context, self.feed, "live.screen")
+        self.panel = PollPanel(self, self.feed)
+        self._poll_buttons = PollButtons(self.session, self.feed, self._act)
+        self._waiting = Banner()
+        middle = hbox(self.tiles, self.screen_view, self.panel, gap=4)
+        for index in (0, 1):
+            middle.setStretch(index, 1)
+        body = vbox(
+            self._build_header(),
+            self._build_toolbar(),
+            middle,
+            self._waiting,
+            self._build_footer(),
+            gap=10,
+            margins=(20, 12, 20, 10),
+            stretch=2,
+        )
+        self.set_content(wrap_layout(body))
+        self._timer = QTimer(self, interval=CLASS_POLL_MS)
+        self._timer.timeout.connect(self._on_timer)
+        self._timer.start()
+
+    def _build_header(self) -> FlowLayout:
+        self._summary = label("", "muted")
+        self._attendance = button(
+            _("A&ttendance"),
+            "live.attendance",
+            icon_name="check",
+            on_click=lambda: self.context.navigate(lesson_route(self._course)),
+        )
+        self._projector = button(
+            _("&Projector"), "live.projector", icon_name="full-screen", on_click=self._project
+        )
+        end = end_lesson_button(self, "live.end", lambda: self._course_id, before=self._close_poll)
+        self._ask = button(
+            _("&Ask"), "live.ask", kind="primary", icon_name="question", on_click=self._open_ask
+        )
+        heading = wrap_layout(hbox(label(_("Lesson"), "title"), self._summary, gap=14))
+        return FlowLayout(heading, self._attendance, self._projector, end, self._ask, first_at_left=True)
+
+    def _build_toolbar(self) -> FlowLayout:
+        self._shown = attach_lazy_menu(
+            button(_("&Show the class"), "live.show", icon_name="send"), self._fill_items
+        )
+        self._follow = DropDown("live.follow", _("Assignment to follow"))
+        self._follow.addItem(_("No assignment"), 0)
+        self._follow.elide_to(22)
+        self._follow.activated.connect(lambda: self._follow_work(self._follow.currentData()))
+        self._follow_row = wrap_layout(hbox(8, label(_("Progress in"), "muted"), self._follow))
+        self._collect = button(
+            _("&Collect work ..."),
+            "live.collect",
+            kind="quiet",
+            icon_name="download",
+            on_click=self._collect_all,
+        )
+        self._grade = button(
+            pgettext("verb", "Grade"),
+            "live.grade",
+            kind="quiet",
+            icon_name="grading",
+            on_click=self._open_grading,
+        )
+        self._groups = GroupFilter("live.group", self.context)
+        self._groups.changed.connect(self._show)
+        self._history = button(
+            _("Earlier &questions"),
+            "live.history",
+            kind="quiet",
+            icon_name="history",
+            on_click=lambda: PollHistoryDialog(self, self._course_id).open(),
+        )
+        self._tool_labels = {
+            tool: tool.text().strip() for tool in (self._collect, self._grade, self._history)
+        }
+        controls = (self._shown, self._follow_row, self._groups, self._collect, self._grade, self._history)
+        return FlowLayout(*controls, align_left=True)
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        """In a narrow window the toolbar's last buttons lose their text, which leaves a row to the tiles."""
+        super().resizeEvent(event)
+        is_narrow = self.width() < NARROW_PX
+        for tool, text in self._tool_labels.items():
+            relabel(tool, "" if is_narrow else text, text)
+            tool.setToolTip(tool.accessibleName() if is_narrow else "")
+
+    def _build_footer(self) -> QHBoxLayout:
+        self._lower = button(_("&Lower hand"), "live.lower", icon_name="flag", on_click=self._lower_first)
+        self._queue = ElidedLabel("")
+        reserve_space(self._poll_buttons)
+        return hbox(self._lower, self._queue, self._poll_buttons, gap=12, margins=(3, 0, 0, 0), stretch=1)
+
+    # Loading
+
+    async def load(self) -> None:
+        session = self.session
+        self._course = course = await get_course(session, self._course_id)
+        if not course.teaches:
+            raise InvalidInputError(
+                _("Only this course's instructors and teaching assistants can teach a lesson.")
+            )
+        self.retitled.emit(course.content.title)
+        groups = await load_course_groups(session, course)
+        self._groups.show_groups(course.course, groups.groups)
+        self._students = await list_taught_students(session, course, groups)
+        if not self.is_loaded:
+            await self.feed.load()
+        self._is_waiting = await teaching.has_waiting_step(session)
+        await self._load_work()
+        await self._poll_class()
+
+    async def _load_work(self) -> None:
+        titles = {
+            row.assignment: row.content.title
+            for row in await list_followable_work(self.session, self._course_id)
+        }
+        self._wanted = self._choose_work()
+        followed = self._wanted if self._wanted in titles else 0
+        entries = [(title, number) for number, title in titles.items()]
+        if entries != [
+            (self._follow.itemText(at), self._follow.itemData(at)) for at in range(1, self._follow.count())
+        ]:
+            self._follow.replace_items(entries)  # Only then, because it would disturb the open list.
+        self._follow.setCurrentIndex([0, *titles].index(followed))
+        previous = self._work if self._work and self._work.row.assignment == followed else None
+        work = (
+            await load_grading_list(self.session, assignment=followed, previous=previous)
+            if followed
+            else None
+        )
+        if previous is None and self._state is not None:
+            self._state = replace(self._state, activity={})
+        self._work = work
+
+    def _choose_work(self) -> int:
+        shown = self.feed.step.item
+        if self._followed is None:
+            return shown.record if shown else 0
+        return self._followed
+
+    def _on_step(self) -> None:
+        self._show()
+        if self.is_loaded and self._choose_work() != self._wanted:  # A colleague has shown another item.
+            self.refresh_if_idle()
+
+    def _on_timer(self) -> None:
+        if self.is_loaded and not (self.tasks.is_running("poll") or self.tasks.is_running("load")):
+            self.tasks.start(self._poll_quietly(), key="poll")
+
+    async def _poll_quietly(self) -> None:
+        with contextlib.suppress(ClientError):  # The status bar reports a lost connection.
+            await self._poll_class()
+
+    async def _poll_class(self) -> None:
+        work = self._work
+        state = await load_class_state(self.session, self._course_id, work)
+        if work is self._work:
+            self._state = state
+            self._show()
+
+    def on_outbox_item(self, item: OutboxItem) -> None:
+        if self._is_waiting:
+            self.tasks.start(self._check_waiting(), key="waiting")
+
+    async def _check_waiting(self) -> None:
+        self._is_waiting = await teaching.has_waiting_step(self.session)
+        self._show()
+
+    def set_projecting(self, is_projecting: bool) -> None:
+        self._is_projecting = is_projecting
+        self.tiles.setVisible(not is_projecting)
+        self.screen_view.setVisible(is_projecting)
+        self.panel.hide()
+        self._queue.set_full_text("")
+        self.screen_view.show_lesson()
+        self._show()
+
+    def close_page(self) -> None:
+        self._timer.stop()
+        self.feed.stop()
+        super().close_page()
+
+    # Showing
+
+    @property
+    def _can_teach(self) -> bool:
+        """Whether the user can ask and show. An assistant cannot, because they read only some answers."""
+        return self._course.is_staff and not self._course.archived and self.session.supports(LessonPoll)
+
+    @property
+    def _members(self) -> list[MemberRow]:
+        group = self._groups.group
+        return [member for member in self._students if group is None or member.person in group.students]
+
+    @property
+    def _hands(self) -> list[HelpRequest]:
+        students = {member.person for member in self._members}
+        return (
+            [hand for hand in self._state.hands if hand.activity.student in students] if self._state else []
+        )
+
+    def _show(self) -> None:
+        if self._state is None:
+            return
+        rows = {row.student: row for row in self._work.rows} if self._work else {}
+        queue = [hand.activity.student for hand in self._hands]
+        tiles = [
+            self._build_tile(self._state, member, rows.get(member.person), queue) for member in self._members
+        ]
+        self.tiles.set_tiles(tiles)
+        self._show_summary(self._state, tiles, rows)
+        self._show_queue()
+        self._show_controls()
+        counter = self.feed.counter
+        self.panel.setVisible(counter is not None and not self._is_projecting)
+        if counter is not None and not self._is_projecting:
+            self.panel.show_poll(counter, can_teach=self._can_teach)
+
+    def _build_tile(
+        self, state: ClassState, member: MemberRow, row: GradingRow | None, queue: list[int]
+    ) -> StudentTile:
+        student = member.person
+        counter = self.feed.counter
+        response = counter.responses.get(student) if counter else None
+        activity = state.activity.get(student)
+        return StudentTile(
+            student,
+            member.name,
+            is_here=state.is_here(student) or response is not None,
+            hand=queue.index(student) + 1 if student in queue else 0,
+            status=progress_badge(row, activity.presence) if row and activity else ("", ""),
+            tests=activity.presence.tests if activity else None,
+            detail=self._describe_activity(activity) if activity else "",
+            answer=counter.poll.describe(response) if counter and response else "",
+            is_correct=counter.verdicts.get(student) if counter else None,
+        )
+
+    def _describe_activity(self, activity: StudentActivity) -> str:
+        presence = activity.presence
+        now = now_ms()
+        count = presence.unsynced
+        parts = (
+            ngettext("{n} file not synced", "{n} files not synced", count).format(n=count) if count else "",
+            _name_computer(activity) if presence.is_present else "",
+            format_time_ago(min(presence.saved_at, now), self.context.zone, now) if presence.saved_at else "",
+        )
+        return "  ·  ".join(filter(None, parts))
+
+    def _show_summary(
+        self, state: ClassState, tiles: Sequence[StudentTile], rows: dict[int, GradingRow]
+    ) -> None:
+        parts = [
+            _("{present} of {count} here").format(
+                present=sum(tile.is_here for tile in tiles), count=len(tiles)
+            )
+        ]
+        if rows:
+            students = [
+                tile.student for tile in tiles if tile.student in state.activity and tile.student in rows
+            ]
+            text = _("{started} started  ·  {submitted} submitted").format(
+                started=sum(state.activity[student].presence.has_started for student in students),
+                submitted=sum(rows[student].current_submission is not None for student in students),
+            )
+            parts.append(text)
+        self._summary.setText("  ·  ".join(parts))
+
+    def _show_queue(self) -> None:
+        hands = self._hands
+        names = {member.person: member.name for member in self._students}
+        parts = [
+            _("{waiting} waiting for help").format(waiting=len(hands)) if hands else _("No hands are raised")
+        ]
+        if not self._is_projecting:
+            for position, hand in enumerate(hands, 1):
+                activity = hand.activity
+                where = ", ".join(
+                    filter(None, (_name_computer(activity), format_duration(activity.waited_ms)))
+                )
+                parts.append(f"{position}. {names[activity.student]} ({where})")
+        self._queue.set_full_text("  ·  ".join(parts))
+        restyle(self._queue, role="strong" if hands else "muted", tone="warning" if hands else "")
+        self._lower.setEnabled(bool(hands))
+
+    def _show_controls(self) -> None:
+        can_teach = self._can_teach
+        has_poll = self.feed.counter is not None
+        for control in (self._ask, self._shown):
+            control.setVisible(can_teach)
+            control.setEnabled(not self._is_waiting)
+        is_open = self.feed.step.poll is not None and self.feed.step.poll.is_open
+        if self._ask.property("kind") != (kind := "" if is_open else "primary"):  # Reveal leads meanwhile.
+            restyle(self._ask, kind=kind)
+            self._ask.setIcon(icon("question", "on_accent" if kind else "text"))
+        self._poll_buttons.setVisible(can_teach and has_poll)
+        self._poll_buttons.update_state(is_waiting=self._is_waiting)
+        is_private = not self._is_projecting
+        self._attendance.setVisible(self._course.is_staff and is_private)
+        self._history.setVisible(self._course.is_staff and self.session.supports(LessonPoll) and is_private)
+        self._follow_row.setVisible(self._follow.count() > 1 and is_private)
+        self._collect.setVisible(self._work is not None)
+        self._grade.setVisible(self._work is not None and is_private)
+        text = _("&Show the class")
+        if (item := self.feed.step.item) is not None:
+            title = self.fontMetrics().elidedText(item.title, Qt.TextElideMode.ElideRight, SHOWN_TITLE_PX)
+            text = _("&Showing: {title}").format(title=escape_mnemonics(title))
+        relabel(self._shown, text + "   ")  # room for the menu's arrow
+        waiting = _(
+            "Students do not have your last step yet, because not enough computers are online. "
+            "They get it if those are back within five minutes. Answers and raised hands still arrive."
+        )
+        self._waiting.set_message(waiting if self._is_waiting else "", "warning")
+
+    # Actions
+
+    def _act(self, action: LessonAction) -> None:
+        if not self.tasks.is_running("act"):  # or else it is the second of a double click
+            self.tasks.start(self._send(action), key="act")
+
+    async def _send(self, action: LessonAction) -> None:
+        await self.tasks.wait_for(KEY_TASK)  # Reveal must publish the key that was just chosen.
+        if (await action()).is_pending:
+            await self._check_waiting()
+        await self.feed.load()
+
+    def _open_ask(self) -> None:
+        async def ask(question: PollQuestion) -> None:
+            await self._send(partial(teaching.ask, self.session, self._course_id, question))
+
+        AskDialog(self, self._course, ask, is_projected=self._is_projecting).open()
+
+    async def _close_poll(self) -> None:
+        if self._can_teach and self.feed.step.poll is not None:
+            await teaching.close_poll(self.session, self.feed.step.poll)
+
+    def _fill_items(self, menu: QMenu) -> None:
+        plan = self.feed.plan
+        assert plan is not None
+        if self.feed.step.item is not None:
+            menu.addAction(icon("close"), _("Stop showing"), partial(self._show_item, 0, 0)).setObjectName(
+                "live.show.0"
+            )
+            menu.addSeparator()
+        items = public_items(plan) if self._is_projecting else plan.items
+        current = self.feed.step.item.section if self.feed.step.item else plan.current_section(now_ms())
+        submenus = {NO_SECTION: menu, current: menu}
+        for item in sorted(
+            (item for item in items if not item.is_heading), key=lambda item: item.section != current
+        ):
+            if item.section not in submenus:
+                section = plan.find(item.section)
+                submenus[item.section] = QMenu(escape_mnemonics(section.title if section else ""), menu)
+                menu.addMenu(submenus[item.section])
+            show = partial(self._show_item, item.plan_id, item.record if item.is_coursework else 0)
+            action = submenus[item.section].addAction(
+                icon(item_icon(item)), escape_mnemonics(item.title), show
+            )
+            action.setObjectName(f"live.show.{item.plan_id}")
+        if menu.isEmpty():
+            menu.addAction(_("Nothing is published yet")).setEnabled(False)
+
+    def _show_item(self, plan_id: int, assignment: int) -> None:
+        self._act(partial(teaching.show_item, self.session, self._course_id, plan_id))
+        if assignment:
+            self._follow_work(assignment)
+
+    def _follow_work(self, assignment: int) -> None:
+        self._followed = assignment
+        self.rerouted.emit(Route("live", self._course_id, self._course.content.title, assignment))
+        self.refresh()
+
+    def _project(self) -> None:
+        """Open or close the lesson on another screen. With only one screen, switch projector mode."""
+        shell = self.context.shell
+        windows = [window for window in shell.findChildren(ProjectorWindow) if window.isVisible()]
+        for window in windows:
+            window.close()
+        if any(window.course == self._course_id for window in windows):
+            return
+        others = [screen for screen in QGuiApplication.screens() if screen is not self.screen()]
+        if others and not self._is_projecting:
+            ProjectorWindow(shell, self.context, self._course_id).show_on(others[0])
+        else:
+            self.context.toggle_projector()
+
+    def _lower_first(self) -> None:
+        self._lower_hands(self._hands[:1])
+
+    def _lower_hands(self, hands: Sequence[HelpRequest]) -> None:
+        async def lower() -> None:
+            for hand in hands:
+                await send(self, lower_hand(self.session, hand.row, hand.activity))
+            await self._poll_class()
+
+        if not self.tasks.is_running("lower"):
+            self.tasks.start(lower(), key="lower")
+
+    def _open_work(self, tile: StudentTile) -> None:
+        if not self.tasks.is_running("open"):
+            self.tasks.start(self._show_work(tile), key="open")
+
+    async def _show_work(self, tile: StudentTile) -> None:
+        """Open the work that a student wants help with, or else the followed one, or else their page."""
+        hands = [hand for hand in self._hands if hand.activity.student == tile.student]
+        work = self._work
+        if hands and (work is None or work.row.assignment != hands[0].row.assignment):
+            work = await load_grading_list(
+                self.session, assignment=hands[0].row.assignment, students=[tile.student]
+            )
+        row = next((row for row in work.rows if row.student == tile.student), None) if work else None
+        if work is None or row is None:
+            open_student(self.context, tile.student, tile.name)
+            return
+        grading = Route("grading", work.row.assignment, work.row.content.title, tile.student)
+        actions: dict[str, tuple[str, Callable[[], object]]] = {
+            "student": (_("Student's page"), partial(open_student, self.context, tile.student, tile.name)),
+            "grade": (pgettext("verb", "Grade"), partial(self.context.navigate, grading)),
+            "collect": (_("Collect work ..."), partial(self._collect_from, work, [row])),
+        }
+        if hands:
+            actions["lower"] = _("Lower hand"), partial(self._lower_hands, hands)
+        SavedWorkDialog(self, work, row, actions).open()
+
+    def _collect_all(self) -> None:
+        if self._work is not None:
+            students = {member.person for member in self._members}
+            rows = [
+                row
+                for row in self._work.rows
+                if row.student in students and row.is_listed and not row.is_inactive
+            ]
+            self._collect_from(self._work, rows)
+
+    def _collect_from(self, work: GradingList, rows: Sequence[GradingRow]) -> None:
+        CollectDialog(self, work, rows, hide_names=self._is_projecting).open()
+
+    def _open_grading(self) -> None:
+        if self._work is not None:
+            row = self._work.row
+            self.context.navigate(Route("grading", row.assignment, row.content.title))

@@ -1,0 +1,148 @@
+"""The teacher's view of the current poll, and the buttons that move it on."""
+
+from collections.abc import Callable, Coroutine
+from typing import Any
+
+from PySide6.QtCore import QSignalBlocker, Qt
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.assessment.items import option_letter
+from lms_desktop.client.lessons import teaching
+from lms_desktop.client.lessons.teaching import PollCounter
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.i18n import _
+from lms_desktop.views.lessons.chart import PollChart, describe_count
+from lms_desktop.views.lessons.feed import LessonFeed
+from lms_desktop.views.quizzes.monitor.dialogs import send
+from lms_desktop.views.screen.page import Page
+from lms_desktop.views.widgets.common import Card, ScrollPage, button, hbox, label, pill, restyle, wrap_layout
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.screen_reader import announce
+
+PANEL_WIDTH = 340
+KEY_TASK = "key"
+LessonAction = Callable[[], Coroutine[Any, Any, WriteResult]]
+
+
+class PollButtons(QWidget):
+    """Reveal, Ask again and Close. They keep their places, so that a double click cannot hit the next."""
+
+    def __init__(self, session: Session, feed: LessonFeed, act: Callable[[LessonAction], None]) -> None:
+        super().__init__()
+        self._feed = feed
+
+        def run(action: Callable[[PollCounter], Coroutine[Any, Any, WriteResult]]) -> None:
+            if (counter := feed.counter) is not None:
+                act(lambda: action(counter))
+
+        self._reveal = button(
+            _("&Reveal"),
+            "live.reveal",
+            kind="primary",
+            on_click=lambda: run(lambda counter: teaching.reveal(session, counter.poll)),
+        )
+        self._again = button(
+            _("Ask a&gain"),
+            "live.again",
+            on_click=lambda: run(lambda counter: teaching.ask_again(session, counter)),
+        )
+        self._close = button(
+            _("Close"),
+            "live.close",
+            accessible_name=_("Close the question"),
+            on_click=lambda: run(lambda counter: teaching.close_poll(session, counter.poll)),
+        )
+        self.setLayout(hbox(self._reveal, self._again, self._close))
+
+    def update_state(self, *, is_waiting: bool) -> None:
+        """Enable what applies. Nothing does while an earlier action `is_waiting` for a quorum."""
+        counter = self._feed.counter
+        if counter is not None:
+            self._reveal.setEnabled(counter.poll.is_open and not is_waiting)
+            # A round without answers is not worth repeating, which also makes a double click harmless.
+            self._again.setEnabled(bool(counter.responses) and not is_waiting)
+            self._close.setEnabled(not is_waiting)
+
+
+class PollPanel(Card):
+    """The chart as it fills, with the key. It is not for the projector."""
+
+    def __init__(self, page: Page, feed: LessonFeed) -> None:
+        super().__init__(gap=10, padding=14)
+        self.setAccessibleName(_("Question to the class"))
+        self.setFixedWidth(PANEL_WIDTH)
+        self._page = page
+        self._context = context = page.context
+        self._feed = feed
+        self._is_complete = False
+        self._count = label("", "section")
+        self._state = pill()
+        self.chart = PollChart("live.poll", context.session, can_pick=True)
+        self.chart.picked.connect(self._pick)
+        self._key = label("", "strong", tone="success", wrap=True)
+        self._hint = label("", "small", wrap=True)
+        self._correct = DropDown("live.correct", _("Correct answer"))
+        self._correct.addItem(_("None"), None)
+        self._correct.activated.connect(self._set_key)
+        self._correct_row = wrap_layout(hbox(label(_("Correct answer"), "muted"), self._correct, stretch=1))
+        self._scroll = ScrollPage(
+            self.chart, self._key, self._correct_row, self._hint, None, gap=12, padding=0
+        )
+        self._scroll.setObjectName("live.results")
+        self._scroll.setFocusPolicy(Qt.FocusPolicy.TabFocus)
+        self.body.addLayout(hbox(self._count, None, self._state))
+        self.body.addWidget(self._scroll, 1)
+
+    def show_poll(self, counter: PollCounter, *, can_teach: bool) -> None:
+        """Show the answers so far. Only someone who `can_teach` can change the key."""
+        poll = counter.poll
+        result = counter.result
+        answered = result.totals.answered
+        self._count.setText(describe_count(answered, counter.class_size))
+        self._state.setText(_("Revealed") if poll.is_revealed else _("Open"))
+        restyle(self._state, tone="success" if poll.is_revealed else "accent")
+        totals = answered, result.before.totals.answered if result.before else 0
+        bars = result.bars()
+        self.chart.show_poll(poll, bars, totals, self._context.projected_answers.get(poll.id, frozenset()))
+        key = None if poll.options else counter.key
+        self._key.setText(_("Correct answer: {answer}").format(answer=poll.describe_key(key)) if key else "")
+        self._key.setVisible(key is not None)
+        self._correct_row.setVisible(
+            can_teach and poll.is_open and bool(poll.options) and not poll.takes_several
+        )
+        self._show_correct(counter)
+        hint = _("The class sees the chart and the correct answer only after Reveal.") if poll.is_open else ""
+        if not counter.is_reachable:
+            hint = _("No storage computer answered, so there may be more.")
+        self._hint.setText(hint)
+        counts = (f"{bar.letter or bar.typed or bar.text}: {bar.count}" for bar in bars)
+        self._scroll.setAccessibleName(", ".join((self._count.text(), *counts)))
+        is_complete = answered >= counter.class_size
+        if is_complete and not self._is_complete:
+            announce(self, self._count.text())
+        self._is_complete = is_complete
+
+    def _show_correct(self, counter: PollCounter) -> None:
+        options = range(len(counter.poll.options))
+        if self._correct.view().isVisible() or self._page.tasks.is_running(KEY_TASK):
+            return
+        if self._correct.count() != len(options) + 1:
+            self._correct.replace_items((option_letter(each), each) for each in options)
+        correct = counter.key.correct_options(0) if counter.key and options else ()
+        with QSignalBlocker(self._correct):
+            self._correct.setCurrentIndex(correct[0] + 1 if correct else 0)
+
+    def _set_key(self) -> None:
+        async def save(counter: PollCounter, correct: int | None) -> None:
+            await send(self._page, teaching.set_key(self._context.session, counter, correct))
+            await self._feed.load()
+
+        if self._feed.counter is not None:
+            self._page.tasks.start(save(self._feed.counter, self._correct.currentData()), key=KEY_TASK)
+
+    def _pick(self, text: str, is_picked: bool) -> None:
+        if (counter := self._feed.counter) is not None:
+            picks = self._context.projected_answers
+            earlier = picks.get(counter.poll.id, frozenset())
+            picks[counter.poll.id] = earlier | {text} if is_picked else earlier - {text}
+            self._feed.changed.emit()
