@@ -53,6 +53,7 @@ _STUDENT_AREAS: Final = (
     | Changes.MESSAGES
     | Changes.TUTOR
     | Changes.SCHOOL
+    | Changes.LESSON
 )
 
 

@@ -48,9 +48,16 @@ from lms_desktop.school.home_access.gateway import (
     list_visible_blob_uses,
     run_remote_query,
 )
+from lms_desktop.school.lessons import (
+    ANSWER_TOPIC,
+    ANSWER_TTL_S,
+    LessonPoll,
+    answer_slot,
+    list_own_lesson_steps,
+)
 from lms_desktop.school.messages.threads import ReplySeen, ThreadCreate, ThreadPost
 from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
-from lms_desktop.school.records import OwnRecordSave, RecordSeen
+from lms_desktop.school.records import OwnRecordSave, RecordRow, RecordSeen
 from lms_desktop.school.schema import derive_record_id
 from lms_desktop.school.submissions.partners import PartnerName
 from lms_desktop.school.submissions.receipt_verification import get_collector
@@ -340,25 +347,35 @@ class StudentRequests:
             await self._require_visible(get_collector, derive_record_id(*request.key))
         return await self._call(request)
 
-    # --- Autosaves. Only the student's own typed answers pass, and never workspaces or quiz answers. ---
+    # --- Autosaves. Only the student's own typed and poll answers pass, never workspaces or quiz answers. ---
 
     async def _read_values(self, request: ReadValues) -> ValuePage:
         query = request.request
         require(query.author == self.student and query.subject)
-        require(query.topic.removeprefix(QUARANTINE_PREFIX) == TYPED_ANSWER_TOPIC)
+        require(query.topic.removeprefix(QUARANTINE_PREFIX) in (TYPED_ANSWER_TOPIC, ANSWER_TOPIC))
         require(self._download_bytes.take(0), Refusal.QUOTA)
         page = await self._call(request)
         self._download_bytes.charge(sum(len(raw) for raw, _ages in page.values))
         return page
 
     async def _put_value(self, request: PutValue) -> ValueAck:
-        """Relay a version of a typed answer. The node verifies its signature, and has a quota of its own."""
+        """Relay a version of an answer. The node verifies its signature, and has a quota of its own."""
         value = LatestValue.parse(request.value)
-        require(value.author == self.student and value.topic == TYPED_ANSWER_TOPIC)
+        require(value.author == self.student and value.topic in (TYPED_ANSWER_TOPIC, ANSWER_TOPIC))
         require(not (value.blobs or value.blob_bytes or value.attempt))
-        await self._require_visible(get_assignment, value.subject)
+        if value.topic == ANSWER_TOPIC:
+            await self._require_current_poll(value)
+        else:
+            await self._require_visible(get_assignment, value.subject)
         with _spending(self._autosave_bytes, max(len(request.value), MIN_AUTOSAVE_COST)):
             return await self._call(request, Bulkhead.AUTOSAVE)
+
+    async def _require_current_poll(self, answer: LatestValue) -> None:
+        """Refuse an answer unless it expires, and is to the latest poll of one of the student's courses."""
+        require(answer.ttl_s <= ANSWER_TTL_S)
+        steps = (await self._query(list_own_lesson_steps, self.student, 0)).decode_rows(RecordRow)
+        polls = {(row.slot, answer_slot(row.course)) for row in steps if row.type == LessonPoll.TYPE}
+        require((answer.subject, answer.slot) in polls)
 
     # --- Blobs ---
 

@@ -250,6 +250,7 @@ function showScreen() {
   render(byId("navigation"), !blocked && part("shell.navigation", {}));
   const blockedArgs = status.state === "unpaired" ? { message } : { message, ...args };
   render(byId("screen"), blocked ? part(blocked, blockedArgs) : part("shell.show", args, "changed"));
+  render(byId("lesson"), status.state === "online" && part("lesson.bar", {}, "changed"));
   showAge();
 }
 
