@@ -219,7 +219,7 @@ def test_steps_are_ticked_off_by_what_the_user_did(open_launcher, school: DemoSc
     run.until(lambda: "Mia has her grade" in mia.bar.text())
     run.until(lambda: mia.shell.page.assignment_id == submitted_to)
     assert "Next:" not in visible_text(mia.bar)
-    assert "4 of 5" in launcher.tour.progress.text()
+    assert "4 of 7" in launcher.tour.progress.text()
 
 
 @pytest.mark.usefixtures("cluster")
@@ -237,13 +237,24 @@ def test_class_continues_without_the_leader_and_waits_without_a_majority(
     step_button = find(launcher, "tour.power")
     press(run, launcher, "tour.ask")
     press(run, mia, "demo.next")  # skips the tutor
+    omar = window_of(run, launcher, "omar")
+    press(run, omar, "live.ask")
+    press(run, omar, "ask_room.spoken.choice")
+    lesson = omar.shell.page
+    classmates = len(lesson.tiles.tiles) - 1  # Mia is left to the user.
+
+    def answered() -> int:
+        return sum(bar.count for bar in lesson.panel.chart.bars)
+
+    run.until(lambda: answered() == (classmates + 1) // 2 and tour.ROOM in launcher.tour.done)
+    press(run, omar, "demo.next")
     power = find(launcher, f"machine.{first.name}.power")
     assert launcher.focusWidget() is power
     assert f"Computer {first.name} is the leader. Press" in picture.story.text()
     run(watcher.poll())
     assert not watcher.off, "the user presses the button herself"
     QTest.keyClick(power, Qt.Key.Key_Return)
-    run.until(lambda: launcher.tour.done == {tour.POWER_OFF})
+    run.until(lambda: launcher.tour.done == {tour.ROOM, tour.POWER_OFF})
     second = watcher.leader
     assert second.term > first.term
     assert launcher.focusWidget() is power, "another key press must not reach a different button"
@@ -253,6 +264,11 @@ def test_class_continues_without_the_leader_and_waits_without_a_majority(
         picture.lab.health.sentence == f"Running without {first.name}. One more failure would stop syncing."
     )
     step_button.click()
+    run.until(lambda: answered() == classmates)
+    press(run, omar, "live.reveal")
+    run.until(lambda: tour.REVEAL in launcher.tour.done)
+    press(run, omar, "demo.next")
+    omar.close()
     assert mia.step is tour.READ
     run(wait_for_render(mia), timeout_s=None)
     wait_for_check(run, mia)

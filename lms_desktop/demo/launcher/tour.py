@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rubric_scores import load_rubric
+from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.receipts import load_receipt
 from lms_desktop.demo.content.sorting import write_sorting
@@ -23,6 +24,7 @@ from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool
 from lms_desktop.i18n import N_
 from lms_desktop.school.courses.assignments import get_assignment, list_assignments
 from lms_desktop.school.grading.grades import list_assignment_grades, list_grades_by_id
+from lms_desktop.school.lessons import LessonPoll, PollState
 from lms_desktop.school.people.people import list_keys_by_username
 from lms_desktop.school.quizzes.practice_results import PracticeResults
 from lms_desktop.school.records import list_records
@@ -196,6 +198,29 @@ async def _has_read_grade(session: Session, after: int) -> bool:
     return any(grade.position > after for grade in await session.query(list_grades_by_id, seen))
 
 
+async def _show_lesson(shell: Shell, options: LauncherOptions) -> None:
+    courses = [course for course in await list_courses(shell.session) if course.is_staff]
+    for course in sorted(courses, key=lambda course: course.content.title != options.course)[:1]:
+        shell.navigate(Route("live", course.course, course.content.title))
+
+
+async def _list_new_polls(session: Session, after: int) -> list[LessonPoll]:
+    polls = []
+    for course in await list_courses(session):
+        if course.is_staff:
+            records = await load_records(session, LessonPoll, course=course.course)
+            polls += [record.content for record in records if record.row.position > after]
+    return polls
+
+
+async def _has_asked_class(session: Session, after: int) -> bool:
+    return bool(await _list_new_polls(session, after))
+
+
+async def _has_revealed(session: Session, after: int) -> bool:
+    return any(poll.state is PollState.REVEALED for poll in await _list_new_polls(session, after))
+
+
 SUBMIT: Final = WindowStep(
     name="submit",
     title=N_("Submit and get a receipt"),
@@ -229,11 +254,33 @@ ASK: Final = WindowStep(
     show_page=_show_tutor,
     has_happened=_has_tutor_answer,
 )
+ROOM: Final = WindowStep(
+    name="room",
+    title=N_("Ask the room"),
+    summary=N_("Next lesson, every screen gets a question."),
+    action=N_("Open the lesson"),
+    hint=N_("Click “Ask”, then “A, B, C or D”. Sample students answer at random."),
+    result=N_("Half the class is still thinking. Power off the leader before they answer."),
+    username=INSTRUCTOR.username,
+    show_page=_show_lesson,
+    has_happened=_has_asked_class,
+)
 POWER_OFF: Final = TourStep(
     name="power",
     title=N_("Power off the leader"),
     summary=N_("One computer fails. The others take over."),
     action=N_("Show the leader"),
+)
+REVEAL: Final = WindowStep(
+    name="reveal",
+    title=N_("Reveal the answers"),
+    summary=N_("The chart fills anyway."),
+    action=N_("Open the chart"),
+    hint=N_("Watch the rest of the class answer, then click “Reveal”. Press F9 for the projector."),
+    result=N_("The lesson went on, and every answer counted once."),
+    username=INSTRUCTOR.username,
+    show_page=_show_lesson,
+    has_happened=_has_revealed,
 )
 READ: Final = WindowStep(
     name="read",
@@ -246,6 +293,6 @@ READ: Final = WindowStep(
     show_page=_show_own_work,
     has_happened=_has_read_grade,
 )
-WINDOW_STEPS: Final = (SUBMIT, GRADE, ASK, READ)
-STEPS: Final = (SUBMIT, GRADE, ASK, POWER_OFF, READ)
+WINDOW_STEPS: Final = (SUBMIT, GRADE, ASK, ROOM, REVEAL, READ)
+STEPS: Final = (SUBMIT, GRADE, ASK, ROOM, POWER_OFF, REVEAL, READ)
 NEXT_STEPS: Final[Mapping[TourStep, TourStep]] = dict(pairwise(STEPS))

@@ -11,8 +11,10 @@ from PySide6.QtGui import QCloseEvent, QResizeEvent
 from PySide6.QtWidgets import QBoxLayout, QProgressBar, QWidget
 
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.session import Role
 from lms_desktop.demo.launcher.accounts import DemoAccountsDialog
 from lms_desktop.demo.launcher.app_window import DemoAppWindow
+from lms_desktop.demo.launcher.classmates import SampleClassmates, find_open_poll
 from lms_desktop.demo.launcher.cluster_picture import ClusterPicture
 from lms_desktop.demo.launcher.cluster_watcher import ClusterWatcher
 from lms_desktop.demo.launcher.detours import DETOURS, Detour
@@ -25,6 +27,7 @@ from lms_desktop.demo.launcher.tour import (
     NEXT_STEPS,
     POWER_OFF,
     READ,
+    ROOM,
     SUBMIT,
     WINDOW_STEPS,
     TourStep,
@@ -88,6 +91,7 @@ class DemoLauncherWindow(QWidget):
         self._start_index = 0  # the last log index when the user first signed in
         self._is_inviting = False  # The tour is waiting for the user to power off the leader.
         self.watcher = ClusterWatcher(school.nodes)
+        self._classmates = SampleClassmates(school, self._choose_node, self._awaits_power_cut)
         self.status = label("", "muted", wrap=True)
         self.progress = named(QProgressBar(), "launcher.progress", _("Setting up the school"))
         self.progress.setRange(0, 0)
@@ -219,8 +223,18 @@ class DemoLauncherWindow(QWidget):
                     continue  # A page that was left open behind other windows also marks a grade as seen.
                 if step not in self.tour.done and await step.has_happened(session, after):
                     self.tour.tick_off(step)
+            if window.person.role is not Role.STUDENT and (poll := await find_open_poll(session)):
+                skipped = {SUBMIT.username, *self.windows}
+                self._classmates.start(self.tasks, session, poll, skipped)
             if window.step is started:
                 window.checked_index = index
+
+    def _awaits_power_cut(self) -> bool:
+        """Return whether the user has yet to power off the leader, and come back to the chart."""
+        window = self.windows.get(ROOM.username)
+        if window is None or window.step is not ROOM:
+            return False
+        return not (POWER_OFF in self.tour.done and window.isActiveWindow())
 
     def _refresh(self) -> None:
         self._open_requested_windows()
@@ -396,3 +410,4 @@ class DemoLauncherWindow(QWidget):
             self._release(username)
         self.tasks.cancel()
         await asyncio.gather(*self.tasks.running, *self._releases.running, return_exceptions=True)
+        self._classmates.sign_out()
