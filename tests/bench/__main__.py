@@ -40,6 +40,7 @@ MODULES = {
     "gradebook": "classroom.gradebook",
     "indexing": "tutor.indexing",
     "languages": "tutor.languages",
+    "lesson": "classroom.lesson",
     "links": "cluster.links",
     "llm": "tutor.llm",
     "llm_memory": "tutor.llm_memory",
