@@ -5,7 +5,7 @@ import pytest
 from lms_desktop.client.autosaves.latest_values import read_values
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.lessons import teaching
-from lms_desktop.client.lessons.answers import OwnAnswer
+from lms_desktop.client.lessons.answers import OwnPollAnswer
 from lms_desktop.client.lessons.questions import choice_question, number_question
 from lms_desktop.school.lessons import ANSWER_TOPIC
 from lms_desktop.web.elements import call, h
@@ -44,7 +44,7 @@ async def test_a_student_answers_with_one_tap_and_sees_the_key_after_reveal(clas
         assert (await count_poll(teacher, second)).result.totals.correct == 1
 
         session = await app.session()
-        outdated = OwnAnswer(session, first)
+        outdated = OwnPollAnswer(session, first)
         outdated.choose(0)
         with pytest.raises(ClientError):
             await outdated.send()

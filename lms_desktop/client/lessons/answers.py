@@ -78,7 +78,7 @@ class AnswerCollector:
         return is_newer and value.slot == answer_slot(self._subject.course)
 
 
-class OwnAnswer:
+class OwnPollAnswer:
     """The signed-in student's answer to one poll.
 
     Attributes:

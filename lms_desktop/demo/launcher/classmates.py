@@ -8,7 +8,7 @@ from typing import Final
 
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.lessons.answers import OwnAnswer
+from lms_desktop.client.lessons.answers import OwnPollAnswer
 from lms_desktop.client.lessons.steps import Poll, load_own_step, load_step
 from lms_desktop.client.session import Session
 from lms_desktop.client.signin import signin
@@ -81,7 +81,7 @@ class SampleClassmates:
             return
         seen = (await load_own_step(session)).poll
         if seen == poll:
-            answer = OwnAnswer(session, poll)
+            answer = OwnPollAnswer(session, poll)
             answer.choose(option)
             await answer.send(wait_s=0)
 

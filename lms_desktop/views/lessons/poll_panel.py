@@ -99,7 +99,7 @@ class PollPanel(Card):
         result = counter.result
         answered = result.totals.answered
         self._count.setText(describe_count(answered, counter.class_size))
-        self._state.setText(_("Revealed") if poll.is_revealed else _("Open"))
+        self._state.setText(_("Revealed") if poll.is_revealed else _("Taking answers"))
         restyle(self._state, tone="success" if poll.is_revealed else "accent")
         totals = answered, result.before.totals.answered if result.before else 0
         bars = result.bars()

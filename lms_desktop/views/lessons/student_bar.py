@@ -13,7 +13,7 @@ from lms_desktop.assessment.items import option_letter
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH, ItemImage
 from lms_desktop.assessment.text import item_plain_text, needs_rich_text
 from lms_desktop.client.errors import ClientError, NodeUnreachableError
-from lms_desktop.client.lessons.answers import OwnAnswer
+from lms_desktop.client.lessons.answers import OwnPollAnswer
 from lms_desktop.client.lessons.steps import LessonStep, Poll, load_images
 from lms_desktop.client.plan.plan_labels import item_icon
 from lms_desktop.i18n import _
@@ -84,7 +84,7 @@ class LessonBar(QFrame):
         self.tasks = TaskScope(context.messages)
         self.step = LessonStep()
         self._poll: Poll | None = None
-        self._answer: OwnAnswer | None = None
+        self._answer: OwnPollAnswer | None = None
         self._dismissed: Poll | None = None
         self._options: list[tuple[QPushButton, QLabel]] = []
         self._field: QLineEdit | None = None
@@ -136,7 +136,7 @@ class LessonBar(QFrame):
 
     def _start_poll(self, poll: Poll) -> None:
         self.tasks.cancel()
-        self._answer = OwnAnswer(self._context.session, poll)
+        self._answer = OwnPollAnswer(self._context.session, poll)
         heading = _("Your instructor asks again") if poll.content.repeats else _("Your instructor asks")
         self._heading.set_full_text(heading)
         self._build(poll, ())
@@ -146,7 +146,7 @@ class LessonBar(QFrame):
         if poll.content.blob is not None:
             self.tasks.start(self._load_images(poll))
 
-    async def _load_answer(self, answer: OwnAnswer) -> None:
+    async def _load_answer(self, answer: OwnPollAnswer) -> None:
         with contextlib.suppress(ClientError):  # They can still answer, and it counts once.
             await answer.load()
         if self._field is not None and answer.response is not None and not self._field.text():
@@ -244,7 +244,7 @@ class LessonBar(QFrame):
             self.tasks.start(self._deliver(self._answer), key="send")
             self._show_answer()
 
-    async def _deliver(self, answer: OwnAnswer) -> None:
+    async def _deliver(self, answer: OwnPollAnswer) -> None:
         """Send the answer until another computer has it. The student's own node may be restarting."""
         while True:
             with contextlib.suppress(NodeUnreachableError):

@@ -162,6 +162,11 @@ class Shell(QWidget):
         self._bridge.received.connect(self._on_event)
         self._unsubscribe = session.subscribe(self._bridge.received.emit)
         self._add_shortcuts()
+        self._start_timers(intervals)
+        self.refresh()
+        self.navigate(self._home)
+
+    def _start_timers(self, intervals: Intervals) -> None:
         self._refresh_timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
         self._refresh_timer.timeout.connect(self._refresh_if_unlocked)
         self._refresh_timer.start()
@@ -170,8 +175,6 @@ class Shell(QWidget):
         self._refresh_debouncer = ReloadTimer(
             self, self.tasks, "navigation", self._apply_inbox_changes, intervals.sidebar_debounce_ms
         )
-        self.refresh()
-        self.navigate(self._home)
 
     @property
     def _home(self) -> Route:

@@ -5,7 +5,7 @@ import contextlib
 from lms_desktop.assessment.items import option_letter
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
 from lms_desktop.client.errors import ClientError, InvalidInputError
-from lms_desktop.client.lessons.answers import OwnAnswer
+from lms_desktop.client.lessons.answers import OwnPollAnswer
 from lms_desktop.client.lessons.steps import LessonStep, Poll, load_own_step
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
@@ -28,9 +28,9 @@ async def bar(app: App) -> Element | None:
     return h("section.lesson", question, _build_item(step), aria_label=_("Lesson"))
 
 
-async def _own_answer(app: App, session: Session, poll: Poll) -> OwnAnswer:
+async def _own_answer(app: App, session: Session, poll: Poll) -> OwnPollAnswer:
     if app.poll_answer is None or not app.poll_answer.belongs_to(session, poll):
-        app.poll_answer = answer = OwnAnswer(session, poll)
+        app.poll_answer = answer = OwnPollAnswer(session, poll)
         with contextlib.suppress(ClientError):  # They can still answer, and it counts once.
             await answer.load()
         return answer
@@ -50,7 +50,7 @@ def _build_item(step: LessonStep) -> Element | None:
     )
 
 
-def _build_poll(poll: Poll, answer: OwnAnswer) -> Element:
+def _build_poll(poll: Poll, answer: OwnPollAnswer) -> Element:
     heading = _("Your instructor asks again") if poll.content.repeats else _("Your instructor asks")
     status, tone = answer.describe(poll)
     hide = not poll.is_open and h("button.button.quiet", _("Hide"), type="button", action=call("lesson.hide"))
@@ -63,7 +63,7 @@ def _build_poll(poll: Poll, answer: OwnAnswer) -> Element:
     )
 
 
-def _build_options(poll: Poll, answer: OwnAnswer) -> Element:
+def _build_options(poll: Poll, answer: OwnPollAnswer) -> Element:
     chosen = answer.chosen
     buttons = (
         h(
@@ -81,7 +81,7 @@ def _build_options(poll: Poll, answer: OwnAnswer) -> Element:
     return h("div.options", buttons, data_bare=not any(poll.options))
 
 
-def _build_field(poll: Poll, answer: OwnAnswer) -> Element:
+def _build_field(poll: Poll, answer: OwnPollAnswer) -> Element:
     prompt = _("Type a number") if poll.takes_number else _("Type your answer")
     text = answer.response.value() if answer.response else ""
     if not poll.is_open:
@@ -101,7 +101,7 @@ def _build_field(poll: Poll, answer: OwnAnswer) -> Element:
     return h("form.composer", h("div.field", field), send, action=call("lesson.enter", poll_id=poll.id))
 
 
-async def _open_answer(app: App, poll_id: str) -> OwnAnswer:
+async def _open_answer(app: App, poll_id: str) -> OwnPollAnswer:
     """Return the answer to the poll that was on screen. Raises `InvalidInputError` if it has closed."""
     session = await app.session()
     poll = (await load_own_step(session)).poll
@@ -109,7 +109,7 @@ async def _open_answer(app: App, poll_id: str) -> OwnAnswer:
         app.emit("changed")
         raise InvalidInputError(_("This question is closed."))
     if app.poll_answer is None or not app.poll_answer.belongs_to(session, poll):
-        app.poll_answer = OwnAnswer(session, poll)
+        app.poll_answer = OwnPollAnswer(session, poll)
     return app.poll_answer
 
 

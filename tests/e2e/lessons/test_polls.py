@@ -17,7 +17,7 @@ from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.lessons import teaching
-from lms_desktop.client.lessons.answers import AnswerCollector, OwnAnswer
+from lms_desktop.client.lessons.answers import AnswerCollector, OwnPollAnswer
 from lms_desktop.client.lessons.questions import (
     bank_question,
     choice_question,
@@ -45,7 +45,7 @@ from tests.e2e.lab import sign_in, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
 from tests.support.courses.lessons import answer_poll, count_poll, illustrated_question, open_poll
-from tests.support.people.staff import add_co_teacher
+from tests.support.people.staff import add_assistant, add_co_teacher, save_group
 from tests.support.polling import eventually
 from tests.support.recovery.backups import back_up, restore_school
 from tests.support.recovery.orphans import abandoned_history
@@ -88,10 +88,10 @@ async def test_the_key_is_secret_until_reveal_and_an_answer_is_secret_from_class
 
     await teaching.reveal(classroom.instructor, poll)
     revealed = (await load_own_step(mia)).poll
-    own = OwnAnswer(mia, revealed)
+    own = OwnPollAnswer(mia, revealed)
     await own.load()
     assert own.describe(revealed) == ("Correct", "success")
-    assert OwnAnswer(yusuf, revealed).describe(revealed) == ("Correct answer: B", "")
+    assert OwnPollAnswer(yusuf, revealed).describe(revealed) == ("Correct answer: B", "")
     await teaching.close_poll(classroom.instructor, revealed)
     assert await load_own_step(mia) == LessonStep()
 
@@ -159,6 +159,18 @@ async def test_a_colleagues_late_reveal_does_not_replace_a_newer_question(classr
     await teaching.reveal(classroom.instructor, first)
     assert (await open_poll(mia)).text == "Why?"
     assert (await load_step(classroom.instructor, classroom.course)).poll.text == "Why?"
+
+
+@async_test
+async def test_an_assistant_reads_only_their_groups_answers_and_no_secret_key(classroom):
+    mia, yusuf = classroom.students
+    assistant = await add_assistant(classroom)
+    await save_group(classroom, classroom.instructor, [mia], [assistant])
+    await ask(classroom)
+    await answer_poll(mia, 1)
+    poll = await answer_poll(yusuf, 1)
+    assert (await count_poll(assistant, poll)).verdicts == {mia.person.number: None}
+    assert (await count_poll(classroom.instructor, poll)).result.totals.correct == 2
 
 
 @async_test

@@ -1,7 +1,7 @@
 """Ask and answer polls without a window."""
 
 from lms_desktop.assessment.items import QuizItem, item_image
-from lms_desktop.client.lessons.answers import OwnAnswer
+from lms_desktop.client.lessons.answers import OwnPollAnswer
 from lms_desktop.client.lessons.questions import choice_key
 from lms_desktop.client.lessons.steps import Poll, load_own_step
 from lms_desktop.client.lessons.teaching import PollCounter
@@ -32,7 +32,7 @@ async def open_poll(student: Session) -> Poll:
 async def answer_poll(student: Session, answer: int | str) -> Poll:
     """Choose an option or type a text in the student's open poll, and return the poll."""
     poll = await open_poll(student)
-    own = OwnAnswer(student, poll)
+    own = OwnPollAnswer(student, poll)
     if isinstance(answer, int):
         own.choose(answer)
     else:

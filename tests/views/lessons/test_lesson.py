@@ -16,7 +16,7 @@ from tests.support.courses.lessons import answer_poll, illustrated_question
 from tests.support.quizzes.exams import open_exam
 from tests.views.accessibility import find_accessibility_problems, find_label_problems
 from tests.views.navigation import go
-from tests.views.school import open_session
+from tests.views.school import open_session, without_quorum
 
 
 def open_lesson(omar):
@@ -89,7 +89,8 @@ def test_the_bar_follows_a_student_but_never_into_an_exam(open_app):
     omar.run(answer_poll(omar.run(open_session(omar.school, "mia")), "Heap sort"))
 
     mia = open_app("B").sign_in("mia")  # late, and on another computer
-    mia.wait_until(lambda: mia.find("lesson_bar.answer").text() == "Heap sort")
+    field = mia.find("lesson_bar.answer")
+    mia.wait_until(lambda: field.text() == "Heap sort")
     mia.press("lesson_bar.open")
     assert mia.page.assignment_id == item.record
     mia.type("lesson_bar.answer", "merge sort")
@@ -133,6 +134,22 @@ def test_the_plan_can_be_projected_without_its_drafts(open_app):
     lines = omar.visible_text().splitlines()
     assert {item.title in lines for item in items if item.record and not item.archived} == {True}
     assert {item.title in lines for item in items if not item.record} == {False}
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("cluster")
+def test_without_a_quorum_the_page_says_what_waits_and_the_chart_fills(open_app):
+    omar, mia = open_app("A").sign_in("omar"), open_app("D").sign_in("mia")
+    course = open_lesson(omar)
+    omar.run(teaching.ask(omar.window.session, course, choice_question(correct=0)))
+    option = mia.find("lesson_bar.option.0")
+    with without_quorum(omar.school):
+        option.click()
+        omar.wait_until(lambda: counts(omar.page.panel.chart) == [1, 0, 0, 0])
+        omar.press("live.reveal", settle=False)
+        omar.wait_for_text("Students do not have your last step yet")
+    mia.wait_for_text("Correct")
+    omar.wait_until(lambda: "your last step" not in omar.visible_text())
 
 
 @pytest.mark.parametrize("count", [1, 25, 60])
