@@ -31,7 +31,7 @@ from tests.bench.everything.school import SIZES, Size, build
 from tests.bench.school_year.school import SchoolYear, running_leader
 from tests.support.fast_kdf import derive_quickly, use_kdf
 
-QUICK_STEPS = "teacher_(sign_in|gradebook|term_grades)$|release_preview|quiz_next|dashboard_publish"
+QUICK_STEPS = "teacher_(sign_in|course|gradebook|term_grades)$|release_preview|quiz_next|dashboard_publish"
 """The slowest everyday steps."""
 _ROLES = {
     **{role: ("window", [step.name for step in own]) for role, own in steps.ROLES.items()},

@@ -8,8 +8,11 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import NamedTuple
 
+import msgspec
 import psutil
 
+from lms_desktop.assessment.paper.layout import PrintLayout
+from tests.bench.everything.fixtures import write_scans
 from tests.bench.school_year.school import SchoolYear
 
 # The school's keys were wrapped with the tests' fast key derivation.
@@ -51,6 +54,10 @@ COMMANDS = {
     "roster_again": CommandLine("roster import roster.csv --invitations codes", "admin", "roster_import"),
     "year_dry_run": CommandLine("year start 2027-28 --levels 7,8,9,10 --dry-run", "admin", "roster_import"),
     "paper_print": CommandLine("paper print test.gift --names names.txt --out test"),
+    "paper_read": CommandLine("paper read test scans.pdf --json marks.json", after="paper_print"),
+    "grading_import": CommandLine("grading import {course} {open} scores.csv", "teacher"),
+    "autograde": CommandLine("autograde cases programs"),
+    "doctor": CommandLine("doctor --export diagnostics.zip"),
     "verify": CommandLine("verify report.pdf", needs="report.pdf"),
     "backup": CommandLine("admin backup backups"),
     "backup_again": CommandLine("admin backup backups", after="backup"),
@@ -69,9 +76,20 @@ def _write_inputs(year: SchoolYear) -> None:
     Path("test.gift").write_text(
         "".join(f"Which is number {n}? {{={n} ~{n + 1} ~{n + 2} ~{n + 3}}}\n\n" for n in range(20))
     )
+    Path("scores.csv").write_text("username,points\n" + "".join(f"student{n},{n % 20}\n" for n in numbers))
+    programs = {f"programs/student{n}/main.py": f"print(int(input()) + {n % 2})" for n in numbers}
+    cases = {f"cases/case{n}.{suffix}": f"{n}\n" for n in range(3) for suffix in ("in", "out")}
+    for name, text in (programs | cases).items():
+        Path(name).parent.mkdir(parents=True, exist_ok=True)
+        Path(name).write_text(text)
     Path("backups").mkdir()
     if report := next(Path().glob("reports/*.pdf"), None):
         report.rename("report.pdf")
+
+
+def _scan_printed_test() -> None:
+    layout = msgspec.json.decode(Path("test/layout.json").read_bytes(), type=PrintLayout)
+    write_scans(Path("scans.pdf"), Path("test/copies.pdf").read_bytes(), layout)
 
 
 def _time(line: CommandLine, node: psutil.Process) -> dict[str, int]:
@@ -101,6 +119,8 @@ def main(folder: Path, node: psutil.Process, selected: Collection[str]) -> None:
     needed = {*selected, *(COMMANDS[name].after for name in selected)}
     for name, line in COMMANDS.items():
         if name in needed and Path(line.needs).exists():
+            if name == "paper_read":
+                _scan_printed_test()
             figures = _time(line, node)
             if name in selected:
                 print(json.dumps({"step": name, **figures}), flush=True)

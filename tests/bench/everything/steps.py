@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QDialog, QLineEdit, QWidget
 
 from lms_desktop.views.screen.page import Route
@@ -25,6 +26,7 @@ class Step(NamedTuple):
         times: How often it is repeated. The mean is reported.
         quiet_s: If a task never ends, such as a quiz's clock, the step is over after this long without work.
         prepare: Runs first, and is not timed.
+        needs: A package of `client` that an earlier build may lack. The step is then skipped.
     """
 
     name: str
@@ -33,6 +35,7 @@ class Step(NamedTuple):
     times: int = 1
     quiet_s: float = 25
     prepare: Action | None = None
+    needs: str = ""
 
 
 def with_prerequisites(steps: Sequence[Step], selected: Collection[str]) -> Iterator[Step]:
@@ -59,6 +62,10 @@ def visit(name: str, page: str = "", key: str = "", item: object = None, **optio
         app.window.shell.navigate(Route(page, app.ids[key] if key else 0, "", app.ids.get(item, item)))
 
     return Step(name, navigate, page, **options)
+
+
+def _fixture(name: str) -> Action:
+    return lambda app: getattr(import_module("tests.bench.everything.fixtures"), name)(app)
 
 
 def _sign_in(username: str, home: str) -> Step:
@@ -176,6 +183,12 @@ async def _start_quiz(app: TimedWindow) -> None:
     app.window.shell.navigate(Route("attempt", app.ids["open_quiz"]))
 
 
+async def _ask_class(app: TimedWindow) -> None:
+    await api("lessons.teaching").ask(
+        app.session, app.ids["course"], api("lessons.questions").choice_question()
+    )
+
+
 _TEACHER = (
     _sign_in("teacher", "instructor"),
     visit("course", "course", "course"),
@@ -197,7 +210,6 @@ _TEACHER = (
     visit("tutor", "tutor", "course", quiet_s=3),
     visit("assignment", "coursework", "homework"),
     visit("discussion", "coursework", "topic"),
-    visit("live", "live", "open", quiet_s=3),
     visit("new_assignment", "new_assignment", "course"),
     visit("new_quiz", "new_quiz", "course"),
     visit("settings"),
@@ -205,6 +217,19 @@ _TEACHER = (
     *_search(),
     visit("gradebook_again", "gradebook", "course"),
     visit("course_again", "course", "course"),
+    visit("courses"),
+    visit("student_view", "student_view", "course"),
+    visit("assignment_preview", "assignment_preview", "open"),
+    visit("edit_assignment", "edit_coursework", "open"),
+    visit("new_discussion", "new_discussion", "course"),
+    visit("new_page", "new_page", "course"),
+    visit("read_status", "read_status", "pdf"),
+    visit("announcements", "announcements", "course"),
+    visit("report_cards", "report_cards", "form"),
+    visit("quiz_attempts", "coursework", "open_quiz", quiet_s=0.8),
+    visit("lesson", "live", "course", "open", quiet_s=0.8, needs="lessons"),
+    Step("lesson_ask", _ask_class, quiet_s=0.8, needs="lessons"),
+    Step("projector", lambda app: app.window.shell.toggle_projector(), quiet_s=0.8, needs="lessons"),
 )
 _GRADER = (
     _sign_in("teacher", "instructor"),
@@ -244,9 +269,23 @@ _STUDENT = (
     visit("formulas_again", "material", "formulas", "course", quiet_s=8),
     visit("word_again", "material", "word", "course", quiet_s=60),
     visit("course_again", "course", "course"),
+    visit("ask", "ask", "course", quiet_s=3),
+    visit("attachments", "attachments", "program", "course", prepare=_fixture("add_program"), quiet_s=3),
+    visit("code", "code", "program", prepare=_fixture("add_program"), quiet_s=3),
+    Step("code_key", lambda _app: QTest.keyClicks(_find("code.text"), "x"), times=5, quiet_s=0.8),
+    visit("report_card", "report_card", "term", prepare=_fixture("release_own_card")),
     Step("quiz_start", _start_quiz, "attempt", quiet_s=0.8),
 )
-_ADMIN_PAGES = ("people", "machines", "backup", "audit", "school_settings", "transcripts", "next_year")
+_ADMIN_PAGES = (
+    "people",
+    "machines",
+    "backup",
+    "audit",
+    "school_settings",
+    "transcripts",
+    "next_year",
+    "class_setup",
+)
 _ADMIN = (_sign_in("admin", "administrator"), *(visit(name, quiet_s=5) for name in _ADMIN_PAGES), *_search())
 _OFFICE = (  # Long jobs. They call what their dialogs call, on the Qt thread, while Settings is open.
     _sign_in("teacher", "instructor"),
@@ -258,5 +297,21 @@ _OFFICE = (  # Long jobs. They call what their dialogs call, on the Qt thread, w
     Step("grade_reports_pdf", _save_grade_reports),
     Step("course_copy", _copy_course),
 )
-ROLES = {"teacher": _TEACHER, "grader": _GRADER, "student": _STUDENT, "admin": _ADMIN, "office": _OFFICE}
+_PAPER = (
+    _sign_in("teacher", "instructor"),
+    visit("unclear_marks", "unclear_marks", "scanned", prepare=_fixture("add_scanned_quiz")),
+    visit("written_answers", "written_answers", "scanned", prepare=_fixture("add_scanned_quiz")),
+    visit("grading", "grading", "scanned", prepare=_fixture("add_scanned_quiz")),
+    _next("grading_next", 3),
+    visit("scripts", "scripts", "printed", prepare=_fixture("add_printed_test")),
+    Step("import_30", lambda app: app.page._start_import([app.folder / "class.pdf"]), quiet_s=120),
+)
+ROLES = {
+    "teacher": _TEACHER,
+    "grader": _GRADER,
+    "student": _STUDENT,
+    "admin": _ADMIN,
+    "office": _OFFICE,
+    "paper": _PAPER,
+}
 """The roles run in this order on one copy of the school, each in a new window."""

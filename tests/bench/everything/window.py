@@ -1,6 +1,7 @@
 """Times one role's steps in a real window, and prints a JSON line for each selected one."""
 
 import asyncio
+import atexit
 import gc
 import json
 import os
@@ -11,6 +12,7 @@ import time
 from collections import Counter
 from collections.abc import Collection
 from contextlib import closing, suppress
+from importlib.util import find_spec
 from inspect import isawaitable
 from pathlib import Path
 from types import CodeType, FrameType
@@ -43,12 +45,15 @@ class Sampler:
     """Adds up the Qt thread's CPU time by function, if LMS_BENCH_PROFILE names a folder."""
 
     def __init__(self) -> None:
-        self.totals = Counter[CodeType]()
+        self._totals = Counter[CodeType]()
+        self._turn = Counter[CodeType]()
+        self._longest_turn = Counter[CodeType]()
         self._last = time.thread_time()
         self._folder = os.environ.get("LMS_BENCH_PROFILE")
         if self._folder:
             signal.signal(signal.SIGPROF, self._sample)
             signal.setitimer(signal.ITIMER_PROF, SAMPLE_INTERVAL_S, SAMPLE_INTERVAL_S)
+            atexit.register(signal.setitimer, signal.ITIMER_PROF, 0)
 
     def _sample(self, _signal: int, frame: FrameType | None) -> None:
         now = time.thread_time()
@@ -57,18 +62,34 @@ class Sampler:
             codes.add(frame.f_code)
             frame = frame.f_back
         for code in codes:
-            self.totals[code] += now - self._last
+            self._turn[code] += now - self._last
         self._last = now
 
+    def start_step(self) -> None:
+        self._totals = Counter()
+        self._turn = Counter()
+
+    def end_turn(self, *, is_longest: bool) -> None:
+        """Call this after each turn of the event loop."""
+        turn = self._turn
+        self._turn = Counter()
+        self._totals.update(turn)
+        if is_longest:
+            self._longest_turn = turn
+
     def save(self, name: str, requests: Counter[str]) -> None:
-        if not self._folder:
-            return
-        lines = [
-            f"{1000 * seconds:7.0f} {'/'.join(Path(code.co_filename).parts[-2:])}:{code.co_qualname}"
-            for code, seconds in Counter(dict.copy(self.totals)).most_common(150)
-        ]
-        Path(self._folder).mkdir(parents=True, exist_ok=True)
-        Path(self._folder, name).write_text("\n".join([str(requests.most_common()), *lines]) + "\n")
+        """Write a step's requests and profile to NAME, and the profile of its longest stall to NAME.stall."""
+        if self._folder:
+            Path(self._folder).mkdir(parents=True, exist_ok=True)
+            Path(self._folder, name).write_text(f"{requests.most_common()}\n{_format_profile(self._totals)}")
+            Path(self._folder, f"{name}.stall").write_text(_format_profile(self._longest_turn))
+
+
+def _format_profile(seconds: Counter[CodeType]) -> str:
+    return "".join(
+        f"{1000 * total:7.0f} {'/'.join(Path(code.co_filename).parts[-2:])}:{code.co_qualname}\n"
+        for code, total in seconds.most_common(150)
+    )
 
 
 class TimedWindow:
@@ -142,6 +163,7 @@ class TimedWindow:
 
     def _beat(self) -> None:
         now = time.thread_time()
+        self._sampler.end_turn(is_longest=now - self._last_beat > self._stall_s)
         self._stall_s = max(self._stall_s, now - self._last_beat)
         self._last_beat = now
 
@@ -181,7 +203,7 @@ class TimedWindow:
             await self._run_until_idle(step.prepare, step.quiet_s)
         earlier_messages = len(self.window.messages.history)
         before = self._cpu_seconds()
-        self._sampler.totals.clear()
+        self._sampler.start_step()
         self._requests.clear()
         self._unwraps = 0
         self._stall_s = self._gc_s = 0.0
@@ -222,7 +244,7 @@ async def measure(role: str, folder: Path, node_pid: int, selected: Collection[s
             for step in with_prerequisites(ROLES[role], selected):
                 if step.page:
                     has_page = step.page in PAGES  # An earlier build may lack it.
-                if has_page:
+                if has_page and (not step.needs or find_spec(f"lms_desktop.client.{step.needs}")):
                     figures = await app.time(step)
                     if step.name in selected:
                         print(json.dumps({"step": step.name, **figures}), flush=True)

@@ -1,0 +1,103 @@
+"""Content that only a few steps need, added while they run. It is not timed."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from lms_desktop.assessment.paper.layout import PrintLayout
+from lms_desktop.client.courses.course import add_assignment
+from lms_desktop.client.courses.terms import load_terms
+from lms_desktop.client.paper.print_runs import save_print_run
+from lms_desktop.client.quizzes.publishing import load_quiz
+from lms_desktop.client.report_cards import issuing, signing
+from lms_desktop.client.report_cards.class_cards import load_card_sheet
+from lms_desktop.client.session import Session
+from lms_desktop.client.signin.signin import sign_in
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.gradebook.gradebook import list_gradebook_students
+from tests.bench.school_year.school import SchoolYear, now_ms
+from tests.support.paper.paper import print_bubble_test, scan, scanner_pdf, write_copies
+from tests.support.paper.paper_quizzes import ITEMS, publish_test
+from tests.support.paper.piles import add_paper_test
+from tests.support.paper.quiz_scripts import scan_script
+
+if TYPE_CHECKING:
+    from tests.bench.everything.window import TimedWindow
+
+SCANNED_COPIES = 30
+PROGRAM = "".join(f"def add_{n}(x):\n    return x + {n}\n\n\n" for n in range(50)) + "print(add_1(1))\n"
+
+
+def write_scans(path: Path, copies: bytes, layout: PrintLayout) -> None:
+    """Write a scanner's PDF of printed copies that simulated students have marked."""
+    rng = random.Random(1)
+    path.write_bytes(scanner_pdf([scan(page.image, rng) for page in write_copies(copies, layout, 1)]))
+
+
+async def _teacher(app: TimedWindow) -> Session:
+    passphrase = SchoolYear.load(app.folder).passphrases["teacher"]
+    return await sign_in(
+        app.session.link, username="teacher", passphrase=passphrase, user_data=app.folder / "staff"
+    )
+
+
+async def _list_students(teacher: Session, course_id: int) -> list[int]:
+    return [
+        row.student for row in await teacher.query(list_gradebook_students, course_id, teacher.person.number)
+    ]
+
+
+async def add_printed_test(app: TimedWindow) -> None:
+    """Publish `printed`, print it for one class, and write their scans."""
+    course_id = app.ids["course"]
+    app.ids["printed"] = await add_paper_test(app.session, course_id)
+    students = (await _list_students(app.session, course_id))[:SCANNED_COPIES]
+    test = await asyncio.to_thread(print_bubble_test, 9, len(students))
+    await save_print_run(
+        app.session, test.layout, course=course_id, assignment=app.ids["printed"], students=students
+    )
+    write_scans(app.folder / "class.pdf", test.copies, test.layout)
+
+
+async def add_scanned_quiz(app: TimedWindow) -> None:
+    """Publish `scanned`, with a script for each student. Every tenth has unclear marks."""
+    if "scanned" in app.ids:
+        return
+    teacher = await _teacher(app)
+    work = await publish_test(teacher, app.ids["course"], kinds=tuple(ITEMS))
+    app.ids["scanned"] = work.row.assignment
+    quiz = await load_quiz(teacher, work.row.assignment)
+    for number, student in enumerate(await _list_students(teacher, quiz.course)):
+        await scan_script(teacher, quiz, student, {}, () if number % 10 else ("single_choice",))
+    teacher.sign_out()
+
+
+async def add_program(app: TimedWindow) -> None:
+    """Publish `program`, whose starter file has 200 lines."""
+    if "program" in app.ids:
+        return
+    teacher = await _teacher(app)
+    path = app.folder / "main.py"
+    path.write_text(PROGRAM)
+    content = Assignment("Program", "Add.", None, now_ms() + DAY, teacher.zone, 2000)
+    sent = await add_assignment(teacher, course=app.ids["course"], content=content, paths=[path])
+    app.ids["program"] = sent.record_id
+    teacher.sign_out()
+
+
+async def release_own_card(app: TimedWindow) -> None:
+    """Give the student a report card for `term`."""
+    teacher = await _teacher(app)
+    (term,) = await load_terms(teacher)
+    app.ids["term"] = term.id
+    grades = await issuing.load_term_sheet(teacher, course=app.ids["course"], term=term)
+    own = [line for line in grades.lines if line.student == app.ids["student"]]
+    (await issuing.issue_reports(teacher, grades, own)).raise_if_rejected()
+    cards = await load_card_sheet(teacher, course=app.ids["form"], term=term)
+    own_cards = [line for line in cards.lines if line.student == app.ids["student"]]
+    await signing.release_cards(teacher, await signing.sign_cards(teacher, cards, own_cards))
+    teacher.sign_out()
