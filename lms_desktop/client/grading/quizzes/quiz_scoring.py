@@ -514,6 +514,16 @@ class QuizScorer:
             self._key_versions = versions
             return self._results
 
+    async def load_student(self, student: int) -> QuizResults:
+        """Like `load`, but for one student, so that its cost does not grow with the class."""
+        former = (student,) if student in self._former else ()
+        own = QuizScorer(self._session, self._assignment, former, [student])
+        async with self._load_lock:
+            own._results = self._results
+            own._key_versions = self._key_versions
+            own._checked_students = self._checked_students
+            return await own.load()
+
     async def _load_kept_scores(self, results: QuizResults, key_versions: list[int]) -> dict[int, SavedScore]:
         inputs = _hash_inputs(results, key_versions)
         kept: dict[int, SavedScore] = {}
@@ -613,8 +623,14 @@ class QuizScorer:
         return histories
 
     async def _load_marks(self, quiz: QuizRow) -> dict[_MarkAddress, LoadedRecord[QuizMark]]:
+        only = next(iter(self._students)) if self._students and len(self._students) == 1 else None
         records = await load_records(
-            self._session, QuizMark, course=quiz.course, assignment=quiz.assignment, skip_locked=True
+            self._session,
+            QuizMark,
+            course=quiz.course,
+            assignment=quiz.assignment,
+            student=only,
+            skip_locked=True,
         )
         return {(record.row.student, record.content.item, record.row.slot): record for record in records}
 
