@@ -38,9 +38,14 @@ class TopicPostList(QWidget):
                 self._remove(self.cards.pop(post))
         self._anchor = self._choose_anchor()
         self._settle.start()
-        for index, (post, state) in enumerate(wanted.items()):
-            if post not in self.cards:
-                self.cards[post] = self._insert(index, state)
+        self._column.setEnabled(False)  # Showing a card would otherwise lay out all the others again.
+        try:
+            for index, (post, state) in enumerate(wanted.items()):
+                if post not in self.cards:
+                    self.cards[post] = self._insert(index, state)
+        finally:
+            self._column.setEnabled(True)
+        self._column.activate()
 
     def _insert(self, index: int, state: PostCardState) -> TopicPostCard:
         card = TopicPostCard(state, self._actions)

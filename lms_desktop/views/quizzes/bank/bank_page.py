@@ -11,11 +11,8 @@ from lms_desktop.assessment.items import normalise_category
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.quizzes.bank.bank import ItemBank
-from lms_desktop.client.quizzes.bank.typed_tests import is_typed_test
 from lms_desktop.i18n import _
-from lms_desktop.import_export.courses.oatutor.files import is_oatutor_archive
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.views.import_export.dialogs import CourseImportDialog
 from lms_desktop.views.quizzes.bank.browser import (
     QuestionBrowser,
     edit_question,
@@ -23,8 +20,6 @@ from lms_desktop.views.quizzes.bank.browser import (
     new_question_button,
     notify_saved,
 )
-from lms_desktop.views.quizzes.bank.import_export import QuestionExportDialog, QuestionImportDialog
-from lms_desktop.views.quizzes.bank.paste_questions import PasteQuestionsDialog
 from lms_desktop.views.quizzes.bank.question_generation import GenerateQuestionsDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -133,7 +128,7 @@ class ItemBankPage(Page):
                 _("Paste questions ..."),
                 "bank.paste",
                 icon_name="copy",
-                on_click=lambda: PasteQuestionsDialog(self, self.context, self.bank).open(),
+                on_click=self._paste,
             ),
             button(_("Import ..."), "bank.import", icon_name="upload", on_click=self._import),
             self._export_button,
@@ -194,7 +189,19 @@ class ItemBankPage(Page):
             lambda path: self.tasks.start(self._open_import(path)),
         )
 
+    def _paste(self) -> None:
+        from lms_desktop.views.quizzes.bank.paste_questions import PasteQuestionsDialog  # slow to import
+
+        PasteQuestionsDialog(self, self.context, self.bank).open()
+
     async def _open_import(self, path: Path) -> None:
+        # Importing the file readers takes longer than showing the page.
+        from lms_desktop.client.quizzes.bank.typed_tests import is_typed_test
+        from lms_desktop.import_export.courses.oatutor.files import is_oatutor_archive
+        from lms_desktop.views.import_export.dialogs import CourseImportDialog
+        from lms_desktop.views.quizzes.bank.import_export import QuestionImportDialog
+        from lms_desktop.views.quizzes.bank.paste_questions import PasteQuestionsDialog
+
         if await asyncio.to_thread(is_oatutor_archive, path):  # Its lessons also become quizzes.
             dialog = CourseImportDialog(self, self.context, self.bank.course)
             dialog.open()
@@ -207,6 +214,8 @@ class ItemBankPage(Page):
             QuestionImportDialog(self, self.context, self.bank, path).open()
 
     def _export(self) -> None:
+        from lms_desktop.views.quizzes.bank.import_export import QuestionExportDialog  # slow to import
+
         items = [row.item for row in self.browser.table.rows.rows]
         name = portable_name(self._course_title, suffix=".xml")
         choose_save_path(

@@ -28,7 +28,6 @@ from lms_desktop.views.quizzes.bank.browser import (
     format_question_count,
     new_question_button,
 )
-from lms_desktop.views.quizzes.bank.paste_questions import PasteQuestionsDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import (
@@ -251,6 +250,8 @@ class QuizEntriesField(QWidget):
         self._replace(index, FixedQuestion(entry.item) if item and item.points != old_points else entry)
 
     def _paste(self) -> None:
+        from lms_desktop.views.quizzes.bank.paste_questions import PasteQuestionsDialog  # slow to import
+
         PasteQuestionsDialog(
             self, self._context, self._bank, lambda ids: self.add(*map(FixedQuestion, ids))
         ).open()
