@@ -494,11 +494,10 @@ def _prepare_file_dialog(dialog: QFileDialog) -> None:
     install_session_shortcuts(dialog)
     room = dialog.screen().availableSize() - QSize(WINDOW_MARGIN, WINDOW_MARGIN)
     dialog.resize(dialog.size().boundedTo(room))  # Qt's own dialog is too tall at large display sizes
-    window = _main_window(dialog)
-    dialog.setDirectory(window.property("last_folder") or str(standard_folder()))
+    dialog.setDirectory(_main_window(dialog).property("last_folder") or str(standard_folder()))
     dialog.setHistory([])
     dialog.destroyed.connect(_forget_dialog_history)
-    dialog.fileSelected.connect(lambda path: window.setProperty("last_folder", str(Path(path).parent)))
+    dialog.fileSelected.connect(lambda path: set_default_folder(dialog, Path(path).parent))
 
 
 def _forget_dialog_history() -> None:
