@@ -12,11 +12,11 @@ from lms_desktop.tutor.llm.conversion import add_hyperparameters
 CHAT_TEMPLATE = "{% for message in messages %}{{ message['role'] }}: {{ message['content'] }}\n{% endfor %}"
 
 
-def write_scripted_gguf(folder: Path, text: str) -> Path:
+def write_scripted_gguf(folder: Path, text: str, yes_weight: float = 0.5) -> Path:
     """Write a model directory whose model answers every prompt with `text`, which must be ASCII.
 
     Every prompt token predicts the first piece of the text, and each piece predicts the next. Made to
-    choose between "Yes" and "No", it says "Yes".
+    choose between "Yes" and "No", it prefers "Yes", by about 11 logits per unit of `yes_weight`.
     """
     alphabet = gguf.vocab.bytes_to_unicode()
     pairs = list(product(ascii_lowercase + alphabet[32], ascii_lowercase))  # these halve a prompt's length
@@ -55,7 +55,7 @@ def write_scripted_gguf(folder: Path, text: str) -> Path:
     one_hot = np.eye(width, dtype=np.float32)
     writer.add_tensor("token_embd.weight", one_hot[states])
     output = one_hot[states - 1]
-    output[tokens.index("Y"), 0] = 0.5
+    output[tokens.index("Y"), 0] = yes_weight
     writer.add_tensor("output.weight", output)
     for name in ("output_norm", "blk.0.attn_norm", "blk.0.ffn_norm"):
         writer.add_tensor(f"{name}.weight", np.ones(width, np.float32))

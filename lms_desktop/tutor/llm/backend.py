@@ -29,7 +29,8 @@ class Prompt(NamedTuple):
     """One prompt in two forms: `role` and `content` messages for a chat model, and text for a base model.
 
     Attributes:
-        choices: The only replies that are wanted. An engine that can be constrained writes the likeliest.
+        choices: The only replies that are wanted. An engine that can be constrained writes the last
+            one unless another is clearly likelier.
         source: The passage with which the last message starts, if no student's words come before it.
     """
 

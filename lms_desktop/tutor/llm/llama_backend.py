@@ -44,6 +44,11 @@ from lms_desktop.tutor.llm.saved_slots import SavedSlots
 MIN_SLOTS: Final = 2
 LOAD_TIMEOUT_S: Final = 600.0
 EXIT_WAIT_S: Final = 1.0  # a dying process closes its sockets before it exits
+CHOICE_MARGIN: Final = 1.0
+"""By how many logits a choice must beat the last one.
+
+When SmolLM3 only just prefers "Yes, the text has the answer" to "No", its answer is usually wrong.
+"""
 
 
 class _TokenCount(msgspec.Struct):
@@ -123,6 +128,7 @@ class LlamaBackend(Backend):
                 raise PromptTooLongError
             if prompt.choices:
                 body["grammar"] = f"root ::= {' | '.join(map(json.dumps, prompt.choices))}"
+                body["logit_bias"] = [[prompt.choices[-1], CHOICE_MARGIN]]
             async with AsyncExitStack() as stack:
                 if self._pool is not None:
                     body["id_slot"] = await stack.enter_async_context(self._pool.slot_for(prompt))

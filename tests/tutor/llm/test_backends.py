@@ -67,6 +67,18 @@ def test_long_passages_are_dropped_but_a_long_question_fails(llama: Backend, enc
 
 
 @pytest.mark.llm
+@pytest.mark.parametrize(("yes_weight", "is_answered"), [(0.5, True), (0.04, False)])
+def test_a_doubtful_yes_is_no_answer(
+    tmp_path: Path, encoder: Encoder, yes_weight: float, is_answered: bool
+) -> None:
+    folder = write_scripted_gguf(tmp_path / "reciter", ANSWER, yes_weight)
+    grounding = GroundingChecker([SOURCE], encoder, {})
+    with closing(loader.load_model(folder)) as backend:
+        *_, finished = run_generator(backend, "Why does the reef bleach?", grounding=grounding)
+    assert bool(finished.update.text) == is_answered
+
+
+@pytest.mark.llm
 def test_other_local_users_cannot_query_llama_cpp(llama: LlamaBackend) -> None:
     for path in ("slots", "props"):
         assert httpx2.get(f"{llama._address}/{path}", trust_env=False, timeout=None).status_code == 401
