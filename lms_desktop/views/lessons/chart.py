@@ -37,7 +37,8 @@ class ShareBar(QWidget):
         self._thickness = thickness
         self._tone = tone
         self._fraction = 0.0
-        self._growth = QVariantAnimation(self, duration=GROW_MS, easingCurve=QEasingCurve.Type.OutCubic)
+        self._growth = QVariantAnimation(self, duration=GROW_MS)
+        self._growth.setEasingCurve(QEasingCurve.Type.OutCubic)
         self._growth.valueChanged.connect(lambda _value: self.update())
         self.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Fixed)
 

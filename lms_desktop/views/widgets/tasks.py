@@ -163,7 +163,7 @@ class ReloadTimer(QTimer):
     """
 
     def __init__(
-        self, parent: QWidget, tasks: TaskScope, key: str, load: Callable[[], None], delay_ms: int
+        self, parent: QObject, tasks: TaskScope, key: str, load: Callable[[], None], delay_ms: int
     ) -> None:
         """Create the timer. `load` must start a task with `key` in `tasks`."""
         super().__init__(parent, singleShot=True, interval=delay_ms)
@@ -181,7 +181,7 @@ class DeadlineTimer(QTimer):
     It checks the clock every `poll_ms`, because the computer may sleep or have its clock changed.
     """
 
-    def __init__(self, parent: QWidget, on_reached: Callable[[], None], *, poll_ms: int = MINUTE_MS) -> None:
+    def __init__(self, parent: QObject, on_reached: Callable[[], None], *, poll_ms: int = MINUTE_MS) -> None:
         super().__init__(parent, singleShot=True)
         self._poll_ms = poll_ms
         self._deadline_ms = 0

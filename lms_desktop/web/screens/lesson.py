@@ -24,7 +24,7 @@ async def bar(app: App) -> Element | None:
     poll = step.poll if step.poll != app.hidden_poll else None
     if poll is None and step.item is None:
         return None
-    question = poll and _build_poll(poll, await _own_answer(app, session, poll))
+    question = None if poll is None else _build_poll(poll, await _own_answer(app, session, poll))
     return h("section.lesson", question, _build_item(step), aria_label=_("Lesson"))
 
 
