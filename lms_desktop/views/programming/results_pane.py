@@ -54,9 +54,9 @@ class ResultsPane(QWidget):
         self._console.output.line_chosen.connect(self.line_chosen)
         self._console.drawing.setMinimumHeight(0)
         self._run_view = QWidget()
-        self._run_view.setLayout(hbox(self._console, self._console.drawing))
-        for index in range(2):
-            self._run_view.layout().setStretch(index, 1)
+        halves = hbox(self._console, self._console.drawing, stretch=0)
+        halves.setStretch(1, 1)
+        self._run_view.setLayout(halves)
         self._results = CaseResultsView("tests", is_compact=True)
         self._results.details.line_chosen.connect(self.line_chosen)
         self._results.table.row_selected.connect(

@@ -1,6 +1,6 @@
 """The page on which a student writes, runs and tests a program beside its instructions."""
 
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 from PySide6.QtCore import Qt, QTimer
 from PySide6.QtGui import QGuiApplication
@@ -100,11 +100,12 @@ class CodePage(Page):
         content = wrap_layout(vbox(columns, margins=(20, 10, 16, 10)))
         self.set_content(ContentWithNotices(content, critical(self._problems), self._closed))
         shortcut(self, "Ctrl+R", self._run.click)
-        shortcut(self, "Ctrl+T", lambda: self._test.isVisible() and self._test.click())
+        shortcut(self, "Ctrl+T", lambda: self.results.test() if self._test.isVisible() else None)
         shortcut(self, "Ctrl+F2", self.results.stop)
         shortcut(self, "Ctrl+S", lambda: self.tasks.start(self._save(), key="save"))
         self.loaded.connect(self.source.focus_editor)
-        QGuiApplication.instance().applicationStateChanged.connect(self._on_application_state)
+        app = cast(QGuiApplication, QGuiApplication.instance())
+        app.applicationStateChanged.connect(self._on_application_state)
 
     def _build_task(self) -> QWidget:
         self._title = label("", "title", wrap=True)

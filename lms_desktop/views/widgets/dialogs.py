@@ -494,7 +494,7 @@ def _prepare_file_dialog(dialog: QFileDialog) -> None:
     install_session_shortcuts(dialog)
     room = dialog.screen().availableSize() - QSize(WINDOW_MARGIN, WINDOW_MARGIN)
     dialog.resize(dialog.size().boundedTo(room))  # Qt's own dialog is too tall at large display sizes
-    dialog.setDirectory(_main_window(dialog).property("last_folder") or str(standard_folder()))
+    dialog.setDirectory(_outermost_widget(dialog).property("last_folder") or str(standard_folder()))
     dialog.setHistory([])
     dialog.destroyed.connect(_forget_dialog_history)
     dialog.fileSelected.connect(lambda path: set_default_folder(dialog, Path(path).parent))
@@ -520,13 +520,13 @@ def standard_folder(avoid: Collection[Path] = ()) -> Path:
 
 def set_default_folder(widget: QWidget, folder: Path | None) -> None:
     """Set the folder in which the next file dialog of a widget's window opens. None forgets it."""
-    _main_window(widget).setProperty("last_folder", str(folder or ""))
+    _outermost_widget(widget).setProperty("last_folder", str(folder or ""))
 
 
-def _main_window(widget: QWidget) -> QWidget:
-    """Each has its own last folder, because the demo shows several users' windows."""
+def _outermost_widget(widget: QWidget) -> QWidget:
+    """Each main window has its own last folder, because the demo shows several users' windows."""
     parent = widget.parentWidget()
-    return widget if parent is None else _main_window(parent)
+    return widget if parent is None else _outermost_widget(parent)
 
 
 def choose_save_path(
