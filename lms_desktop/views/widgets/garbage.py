@@ -4,6 +4,7 @@ import gc
 
 from PySide6.QtCore import QCoreApplication, QEvent, QTimer
 from PySide6.QtWidgets import QWidget
+from shiboken6 import isValid
 
 from lms_desktop.views.widgets.focus import forget_deleted_focus
 
@@ -26,5 +27,6 @@ def collect_soon(window: QWidget) -> None:
 
 def _collect(window: QWidget) -> None:
     QCoreApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)  # Qt keeps a page alive until then.
-    forget_deleted_focus(window)
+    if isValid(window):  # A window that signed out by closing has just been deleted too.
+        forget_deleted_focus(window)
     gc.collect()
