@@ -633,10 +633,7 @@ def was_suspended(dialog: QWidget) -> bool:
 
 
 def _main_window(widget: QWidget) -> _Window:
-    top = widget
-    while (parent := top.parentWidget()) is not None:
-        top = parent
-    return cast("_Window", top)
+    return cast("_Window", _outermost_widget(widget))
 
 
 def secret_field(object_name: str, accessible_name: str) -> QLineEdit:
