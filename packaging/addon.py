@@ -4,7 +4,8 @@
 
 These libraries are shipped as unpacked wheels, because they are hard to freeze: transformers imports models
 by name at run time, and PyTorch reads its own source files. Its folder's name has the versions of the app and
-of Python, so that a program ignores an add-on for another version.
+of Python, so that a program ignores an add-on for another version. That matters on Windows, where it is a ZIP
+file that no installer manages.
 
 Schools build the add-on themselves, because releases do not redistribute NVIDIA's libraries.
 """

@@ -306,7 +306,8 @@ class RecordSave(Command):
         groups: Only for types that all teaching assistants, or the instructors of another course, read.
         disclosed_key: The item key, only for public types.
         linked_blobs: The manifests of further blobs that the record refers to. Versions can share them.
-        linked_bytes: Their total size, for the quota. Rules cannot use the manifests, which are erasable.
+        linked_bytes: Their total size, for the quota. Rules cannot use the manifests, which are erasable,
+            so a modified app can understate it.
         edited_at: When the edit was made. The save is dropped if a later edit by the same author arrived
             first.
         embargo: The `embargo_id` of a draft's secret, under which ``disclosed_key`` is encrypted.

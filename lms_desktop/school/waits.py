@@ -2,7 +2,8 @@
 
 A date never ends a wait, because anyone can set a clock. Each storage node counts the days on which it has
 run (`node.wait_counter`), and then sends `WaitWitness`. Only machines that had the storage role when the wait
-started are witnesses, so the author cannot supply new ones.
+started are witnesses, so the author cannot supply new ones. If only one of several still works, no wait ends
+until an administrator removes the others. A provisional administrator cannot, and must repair the school.
 
 See docs/design/keys.md#waiting-periods.
 """

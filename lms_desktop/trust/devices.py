@@ -97,7 +97,8 @@ class StaffPins(SignedRecord):
     """The staff keys that a student saw in the lab, signed by the student for one of their devices.
 
     The signature's scope is the cluster ID followed by the device's public key, so a gateway cannot replay
-    pins from before the device was paired.
+    pins from before the device was paired. It can still hide a rotation that was made since they were signed,
+    or direct work to the genuine key of another course or group.
 
     Attributes:
         signers: The signing keys of the student's instructors and of the administrators.

@@ -91,6 +91,8 @@ async def sign_in(
 async def find_accounts(link: Link, typed: str) -> list[PersonKeysRow]:
     """Return the accounts with this username or, if there are none, with this full name.
 
+    This tells anyone at a school computer who has an account, which its ledger reveals anyway.
+
     Raises:
         SignInError: No account matches. The hint suggests a similar username if there is one.
     """

@@ -36,7 +36,8 @@ MAX_WAIT_MS = 100
 FIRST_FRAME_MS = 3_000
 """How long a video may play without a picture before its codec is reported as unsupported.
 
-Qt itself reports no error for a codec that it cannot decode.
+Qt itself reports no error for a codec that it cannot decode, such as AV1, for which its FFmpeg has no
+software decoder.
 """
 _CONTAINER: Final = re.compile(
     rb"....(ftyp|moov|mdat|wide|free|skip)|\x1aE\xdf\xa3|RIFF|RF64|OggS|fLaC|FLV|ID3|0&\xb2u"

@@ -2,6 +2,8 @@
 
 A host with no selected model downloads another host's, verifies each file's hash, and imports it with `tutor
 add-model` like any other. Interrupted transfers resume.
+
+The source is trusted for the weights. They cannot run code, but a tampered model answers badly on both hosts.
 """
 
 import asyncio

@@ -62,7 +62,9 @@ class TopicPost(Command):
             cannot reply to a post that is hidden or held.
         content: Encrypted for its author, as the item's student, and for their staff.
         class_key: The post's key, encrypted with a topic key so that classmates can read the post. It is
-            ignored if the post must wait for approval or for the topic to be revealed.
+            ignored if the post must wait for approval or for the topic to be revealed. It is in the log
+            all the same, so if the author's app believed that the topic was open, a classmate's modified app
+            can read a post that was then held or rejected.
         permit: Lets a student with an extension post after the closing date.
         was_open: The author claims that the topic was still open when they wrote the post. If the topic has
             ended since, the post is held for staff approval instead of being rejected.

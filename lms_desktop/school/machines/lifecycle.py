@@ -117,7 +117,10 @@ class SchoolRecovery(Command):
     retained_machines: Annotated[tuple[Number, ...], length_range(0, limits.MAX_RETAINED_MACHINES)] = ()
     goes_back: bool = False
     erased_entries: Annotated[tuple[Number, ...], length_range(0, MAX_REPEATED_ENTRIES)] = ()
-    """Log indexes whose purge was lost. The leader erases them again."""
+    """Log indexes whose purge was lost. The leader erases them again.
+
+    Only the repairing node checks this list, so the kit's holder can erase any entry with a modified node.
+    """
     erased_people: Annotated[tuple[Number, ...], length_range(0, MAX_REPEATED_PEOPLE)] = ()
     """The people whom those purges erased. What was written about them earlier is refused."""
 

@@ -241,7 +241,11 @@ class AnnotationStore:
         )
 
     def _compacted(self, student: int) -> list[_SentBatch]:
-        """Return cleaned versions of the batches that still contain replaced or deleted annotations."""
+        """Return cleaned versions of the batches that still contain replaced or deleted annotations.
+
+        A released batch can be decrypted whole, so deleted text must leave it. Two graders who rewrite one
+        batch at once can put such text back, hidden but decryptable, until it is compacted again.
+        """
         batches = self._batches[student].values()
         compacted = []
         removed = {copy for batch in batches for copy in batch.content.removed}

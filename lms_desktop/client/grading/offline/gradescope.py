@@ -179,7 +179,8 @@ class _Output(NamedTuple):
 def write_feedback(results: GraderResults, allowed: Collection[ResultVisibility]) -> str:
     """Return Markdown with a table of the tests whose visibility is `allowed`, followed by their output.
 
-    Whatever exceeds the length of a grade's feedback is cut, with a note that says so.
+    Whatever exceeds the length of a grade's feedback is cut, with a note that says so. Nodes can see the
+    padded length of a grade, so they can guess that long feedback means failed tests.
     """
     tests = [test for test in results.tests or () if results.visibility_of(test) in allowed]
     names = [_name(test, position, results) for position, test in enumerate(tests, 1)]
