@@ -79,6 +79,8 @@ class LessonPoll(RecordContent):
         repeats: The ID of the poll that this one asks again, or 0.
         key: Set only once the poll has been revealed.
         blob: The encoded images of the prompt.
+        ended_at: When the teacher revealed or closed it, or None. Later answers do not count, because the
+            projector can show the key before a student's computer hears of that.
     """
 
     TYPE = "lesson-poll"
@@ -99,6 +101,7 @@ class LessonPoll(RecordContent):
     repeats: Count = 0
     key: AnyBody | None = None
     blob: RecordBlob | None = None
+    ended_at: Timestamp | None = None
 
 
 class PollTotals(Record):

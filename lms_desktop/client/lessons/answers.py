@@ -5,7 +5,7 @@ after a day. A student has one value for each poll, so they count once however o
 """
 
 import asyncio
-from typing import Final
+from typing import Final, NamedTuple
 
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH, Response
 from lms_desktop.client.autosaves.latest_values import ReceivedValue, ValueWriter, put_value, read_replicas
@@ -38,11 +38,18 @@ class PollAnswer(ItemPlaintext):
         return max(super().padding_size, _PADDED_BYTES)
 
 
+class _TimedAnswer(NamedTuple):
+    student: int
+    given_at: int
+    response: Response
+
+
 class AnswerCollector:
     """The answers to one poll that the user may read. Each version is decrypted only once.
 
+    Nothing is dropped if a later read misses the replica that had it.
+
     Attributes:
-        responses: By student. Nothing is dropped if a later read misses the replica that had it.
         is_reachable: A storage node answered the last read. If none did, there may be more answers.
     """
 
@@ -51,11 +58,19 @@ class AnswerCollector:
         self._subject = ValueSubject(poll.course, poll.id)
         self._query = GetValues(ANSWER_TOPIC, poll.id, student)
         self.versions: dict[int, tuple[int, int]] = {}
-        self.responses: dict[int, Response] = {}
+        self._answers: list[_TimedAnswer] = []
         self.is_reachable = True
+
+    def responses(self, until: int | None = None) -> dict[int, Response]:
+        """Return each student's last answer, leaving out any that was given after `until` (Unix ms)."""
+        latest = {
+            each.student: each.response for each in self._answers if until is None or each.given_at <= until
+        }
+        return {student: response for student, response in latest.items() if response.is_answered}
 
     async def read(self) -> None:
         """Fetch the answers that are new or changed."""
+        now = await self._session.now_ms()
         values, self.is_reachable = await read_replicas(
             self._session, self._query, thorough=False, straggler_s=STRAGGLER_S
         )
@@ -67,10 +82,9 @@ class AnswerCollector:
                 continue
             student = received.value.author
             self.versions[student] = received.value.version
-            if answer.response.is_answered:
-                self.responses[student] = answer.response
-            else:
-                self.responses.pop(student, None)
+            # A fast clock overstates the student's own time, and a slow network the time of arrival.
+            given_at = min(received.value.takeover, now - received.age_ms)
+            self._answers.append(_TimedAnswer(student, given_at, answer.response))
 
     def _is_new(self, received: ReceivedValue) -> bool:
         value = received.value
@@ -91,6 +105,7 @@ class OwnPollAnswer:
         self._poll = poll
         self._stored = AnswerCollector(session, poll, session.person.number)
         self._takeover = 0
+        self._given_at = 0
         self._lock = asyncio.Lock()
         self.response: Response | None = None
         self.is_sent = False
@@ -143,7 +158,7 @@ class OwnPollAnswer:
         """Find an answer from another computer or sign-in, unless the student has answered here."""
         await self._stored.read()
         if self.response is None:
-            self.response = self._stored.responses.get(self._session.person.number)
+            self.response = self._stored.responses().get(self._session.person.number)
             self.is_sent = self.response is not None and self._stored.is_reachable
 
     def choose(self, option: int) -> None:
@@ -161,6 +176,7 @@ class OwnPollAnswer:
         self.response = Response(0, (text.strip(),))
         self.is_sent = False
         self._has_tried = False
+        self._given_at = 0
 
     async def send(self, wait_s: float = 2.0) -> None:
         """Store the answer, and wait up to `wait_s` for a second copy. Raises like `put_value`."""
@@ -180,11 +196,14 @@ class OwnPollAnswer:
         session = self._session
         poll = self._poll
         async with self._lock:  # Versions must be numbered in the order of the student's clicks.
+            if not self._given_at:  # A retry must not make the answer look late.
+                self._given_at = await session.now_ms()
+            given_at = self._given_at
             locale = "" if poll.field.options else (await get_course(session, poll.course)).locale.tag
             assert self.response is not None
             response = self.response = Response(0, self.response.values, locale=locale)
             earlier, _counter = self._stored.versions.get(session.person.number, (0, 0))
-            self._takeover = max(await session.now_ms(), self._takeover + 1, earlier + 1)
+            self._takeover = max(given_at, self._takeover + 1, earlier + 1)
             writer = ValueWriter(
                 session=session,
                 topic=ANSWER_TOPIC,

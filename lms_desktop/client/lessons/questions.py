@@ -3,6 +3,7 @@
 import secrets
 from collections.abc import Sequence
 from dataclasses import dataclass
+from fractions import Fraction
 from typing import Final
 
 from msgspec.structs import replace
@@ -24,6 +25,7 @@ from lms_desktop.locales import NO_LOCALE, Locale
 MAX_OPTIONS: Final = 8
 MAX_QUESTION_LENGTH: Final = 2_000
 SPOKEN_OPTIONS: Final = 4
+_MAX_FRACTION_TERM: Final = 10**40
 _TYPES: Final = (SingleChoice, MultipleChoice, TrueFalse, Numeric, ShortAnswer)
 
 
@@ -85,9 +87,16 @@ def number_question(text: str = "", answer: str = "", locale: Locale = NO_LOCALE
                 _("The correct answer is not a number."),
                 hint=_("Enter it without a unit, or leave it empty."),
             )
-        value = str(quantity.value) if "/" in answer else format_number(quantity.value)
+        value = str(quantity.value) if "/" in answer else exact_number(quantity.value)
         key = Numeric((NumericAnswer(value),))
     return _question(text, AnswerField(Numeric.kind()), key)
+
+
+def exact_number(value: Fraction) -> str:
+    """Return a number as a decimal or, if that would round it, as a fraction such as 1/3."""
+    decimal = format_number(value)
+    is_short = max(abs(value.numerator), value.denominator) < _MAX_FRACTION_TERM
+    return str(value) if is_short and Fraction(decimal) != value else decimal
 
 
 def text_question(text: str = "", answer: str = "") -> PollQuestion:

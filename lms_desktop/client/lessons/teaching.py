@@ -92,7 +92,7 @@ class PollCounter:
     @property
     def responses(self) -> dict[int, Response]:
         """The answers by student. Anyone can write a value, so only those of the class count."""
-        answers = self._collector.responses.items()
+        answers = self._collector.responses(self.poll.content.ended_at).items()
         return {student: response for student, response in answers if student in self._students}
 
     @property
@@ -108,9 +108,13 @@ class PollCounter:
 
     def _count(self) -> PollResult:
         responses = self.responses
-        inputs = (self.poll, self.key, responses, self._before)
+        saved = self._notes.totals
+        inputs = (self.poll, self.key, responses, self._before, saved)
         if self._counted is None or self._counted[0] != inputs:  # Scoring typed answers takes a while.
             result = count_answers(self.poll, self.key, responses.values())
+            if saved is not None and saved.answered > result.totals.answered:
+                # A late answer has replaced one that counted, or a computer with answers is off.
+                result = replace_fields(result, totals=saved)
             self._counted = inputs, replace_fields(result, before=self._before)
             self._verdicts = {student: is_correct(self.key, each) for student, each in responses.items()}
         return self._counted[1]
@@ -133,7 +137,7 @@ async def ask(session: Session, course: int, question: PollQuestion) -> WriteRes
 async def ask_again(session: Session, counter: PollCounter) -> WriteResult:
     """Start another round of a poll, whose chart is compared with this one's."""
     poll = counter.poll
-    content = replace(poll.content, state=PollState.OPEN, key=None, repeats=poll.id)
+    content = replace(poll.content, state=PollState.OPEN, key=None, repeats=poll.id, ended_at=None)
     return await _start_poll(session, poll.course, content, counter.key)
 
 
@@ -170,8 +174,11 @@ async def close_poll(session: Session, poll: Poll) -> WriteResult:
 
 
 async def _finish(session: Session, poll: Poll, content: LessonPoll) -> WriteResult:
-    sent = await save_record(session, content, course=poll.course, slot=poll.id)
-    await _save_totals(session, poll)
+    content = replace(content, ended_at=content.ended_at or await session.now_ms())
+    sent, _saved = await asyncio.gather(  # Count at once, even if the step has to wait for a quorum.
+        save_record(session, content, course=poll.course, slot=poll.id),
+        _save_totals(session, replace_fields(poll, content=content)),
+    )
     return sent
 
 

@@ -6,16 +6,16 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from lms_desktop.assessment.items import AnyBody, option_letter
-from lms_desktop.assessment.numbers import format_number, parse_quantity
+from lms_desktop.assessment.numbers import parse_quantity
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.text import literal_text
+from lms_desktop.client.lessons.questions import exact_number
 from lms_desktop.client.lessons.steps import Poll, is_correct
 from lms_desktop.i18n import _
 from lms_desktop.school.lessons import PollTotals
 
 MAX_BARS: Final = 6
 """How many different typed answers get a bar of their own."""
-_DIGITS: Final = 12
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,7 +124,7 @@ def _number_text(poll: Poll, response: Response) -> str:
     quantity = parse_quantity(response.value(), response.number_locale, units)
     if quantity is None or (quantity.unit and quantity.unit not in (*units, "%")):
         return ""
-    return f"{format_number(quantity.value, _DIGITS)} {quantity.unit}".strip()
+    return f"{exact_number(quantity.value)} {quantity.unit}".strip()
 
 
 def _most_common(texts: Sequence[str]) -> list[tuple[str, int]]:

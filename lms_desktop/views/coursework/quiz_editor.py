@@ -56,10 +56,13 @@ class _SharingPrompt(SharingReview):
 
     async def should_protect(self, shared: list[SharedQuestions]) -> bool:
         title = _("Practice and graded quizzes share questions")
+        texts = [_("A practice quiz gives students the answer to every question that it can ask.")]
+        if all(each.other.is_from_lessons for each in shared):
+            title = _("Students know some of the answers")
+            texts = []
         dialog = Dialog(
             self._editor, "shared_questions", title, _("Continue"), self._editor.messages, risk="visible"
         )
-        texts = [_("A practice quiz gives students the answer to every question that it can ask.")]
         texts += [each.describe(as_list=True) for each in shared]
         dialog.add(*(label(text, wrap=True, selectable=True) for text in texts))
         dialog.setAccessibleDescription(" ".join(texts))

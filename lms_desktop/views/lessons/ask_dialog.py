@@ -11,6 +11,7 @@ from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.client.lessons import questions
 from lms_desktop.client.lessons.questions import PollQuestion
 from lms_desktop.client.quizzes.bank.bank import BankQuestion, ItemBank
+from lms_desktop.client.quizzes.bank.shared_questions import find_graded_questions
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.text.folding import fold_text
@@ -25,7 +26,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit, text_edit
+from lms_desktop.views.widgets.dialogs import Dialog, check_box, form_field, line_edit, text_edit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.lists import LazyList
@@ -36,7 +37,8 @@ BANK_ROWS = 20
 class AskDialog(Dialog):
     """One click asks a spoken question or one from the bank. The dialog's own button asks a typed one.
 
-    If it `is_projected`, it has neither the bank nor a field for the key.
+    If it `is_projected`, it has neither the bank nor a field for the key. Anyone in the school can read a
+    poll, so the questions of graded quizzes are listed only on request, each with its quiz.
     """
 
     def __init__(
@@ -61,6 +63,7 @@ class AskDialog(Dialog):
         self._is_projected = is_projected
         self._chosen: PollQuestion | None = None
         self._bank = ItemBank(page.session, course.course)
+        self._graded: dict[int, str] | None = None
         columns = hbox(self._build_form(), gap=28)
         columns.setStretch(0, 1)
         if not is_projected:
@@ -131,37 +134,58 @@ class AskDialog(Dialog):
         self._search.textChanged.connect(self._show_bank)
         self._list = LazyList("ask_room.bank", _("Question bank"), dividers=True, initial_count=BANK_ROWS)
         self._note = label(_("Loading ..."), "small", wrap=True)
+        self._with_graded = check_box("ask_room.graded", _("Also list the questions of graded quizzes"))
+        self._with_graded.toggled.connect(self._show_bank)
+        self._with_graded.hide()
         scroll = ScrollPage(self._list, self._note, None, gap=4, padding=0)
         scroll.setMinimumHeight(240)
         self._list.set_items((), self._build_row)
         return wrap_layout(
-            vbox(label(_("From the question bank"), "section"), self._search, scroll, stretch=2)
+            vbox(
+                label(_("From the question bank"), "section"),
+                self._search,
+                scroll,
+                self._with_graded,
+                stretch=2,
+            )
         )
 
     async def _load_bank(self) -> None:
         await self._bank.load()
+        self._graded = await find_graded_questions(self._bank)
+        self._with_graded.setVisible(bool(self._graded))
         self._show_bank()
 
     def _show_bank(self) -> None:
+        if self._graded is None:
+            return
         words = fold_text(self._search.text()).split()
         matches = [
             each for each in self._bank.questions.values() if all(word in each.search_text for word in words)
         ]
         usable = [question for question in reversed(matches) if questions.can_ask(question.item)]
-        self._list.set_items(usable, self._build_row)
+        held = () if self._with_graded.isChecked() else self._graded
+        listed = [question for question in usable if question.question not in held]
+        self._list.set_items(listed, self._build_row)
         note = "" if matches else _("No questions found.")
         if len(usable) < len(matches):
             note = _("Only questions with up to {limit} options, a number or a short answer are listed.")
+        if len(listed) < len(usable):
+            note = _("The questions of graded quizzes are not listed, because asking one gives it away.")
         self._note.setText(note.format(limit=questions.MAX_OPTIONS))
 
     def _build_row(self, question: BankQuestion) -> QWidget:
         item = question.item
-        detail = "  ·  ".join(filter(None, (_(item.body.LABEL), item.name and question.title, item.category)))
+        quiz = (self._graded or {}).get(question.question)
+        warning = "" if quiz is None else _("The graded quiz “{title}” can ask this").format(title=quiz)
+        parts = (warning, _(item.body.LABEL), item.name and question.title, item.category)
+        detail = "  ·  ".join(filter(None, parts))
         text = item_plain_text(item.text)
+        name = _("Ask: {question}").format(question=text)
         ask = button(
             _("Ask"),
             f"ask_room.bank.{question.question}",
-            accessible_name=_("Ask: {question}").format(question=text),
+            accessible_name=f"{name} {warning}".strip(),
             on_click=partial(self._send, partial(questions.bank_question, item)),
         )
         texts = vbox(ElidedLabel(text), ElidedLabel(detail, "small"), gap=0)

@@ -4,7 +4,11 @@ from contextlib import closing
 from unittest.mock import patch
 
 import pytest
+from msgspec.structs import replace
 
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan
 from lms_desktop.client.attendance.lesson_end import end_lesson
 from lms_desktop.client.audit.erasure import erase, find_personal_content
 from lms_desktop.client.autosaves.latest_values import read_values
@@ -28,11 +32,17 @@ from lms_desktop.client.lessons.steps import (
     ITEM_LIFETIME_MS,
     POLL_LIFETIME_MS,
     LessonStep,
+    Poll,
     load_images,
     load_own_step,
     load_step,
 )
+from lms_desktop.client.lessons.totals import count_answers
 from lms_desktop.client.people.people import list_accounts, reinvite
+from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
+from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
+from lms_desktop.client.quizzes.bank.shared_questions import SharingReview
+from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions
 from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.workspaces.presence import PresenceReporter, list_raised_hands
@@ -40,7 +50,9 @@ from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.courses.courses import Course
-from lms_desktop.school.lessons import ANSWER_TOPIC, ANSWER_TTL_S, MAX_DELAY_MS, PollTotals
+from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.lessons import ANSWER_TOPIC, ANSWER_TTL_S, MAX_DELAY_MS, LessonPoll, PollTotals
+from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.lab import sign_in, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
@@ -81,7 +93,7 @@ async def test_the_key_is_secret_until_reveal_and_an_answer_is_secret_from_class
     assert (poll.content.key, await load_images(mia, poll)) == (None, item.images)
     classmate = AnswerCollector(yusuf, poll)
     await classmate.read()
-    assert classmate.responses == {}
+    assert classmate.responses() == {}
     assert (await count_poll(classroom.instructor, poll)).verdicts == {mia.person.number: True}
     with pytest.raises(CommandRejectedError):
         await teaching.show_item(mia, classroom.course, 1)
@@ -136,6 +148,66 @@ async def test_asking_again_compares_both_rounds_and_totals_outlast_the_answers(
 
 async def is_synced(session):
     return all(item.state.is_settled for item in await session.outbox())
+
+
+@async_test
+async def test_an_answer_after_reveal_changes_neither_the_chart_nor_the_totals(classroom):
+    teacher = classroom.instructor
+    mia, yusuf = classroom.students
+    await ask(classroom)
+    with await shifted(mia, 60_000):  # A fast clock does not make an answer late.
+        poll = await answer_poll(mia, 0)
+    watching = await count_poll(teacher, poll)
+    await teaching.reveal(teacher, poll)
+    await eventually(lambda: is_synced(teacher))
+    for student in (mia, yusuf):  # Their computers have not heard of it, but they see the projector.
+        late = OwnPollAnswer(student, poll)
+        late.choose(1)
+        await late.send()
+    revealed = (await load_step(teacher, classroom.course)).poll
+    await watching.read()
+    await watching.load(revealed)
+    expected = PollTotals(1, 0, (1, 0, 0, 0))
+    assert (watching.result.totals, watching.verdicts) == (expected, {mia.person.number: False})
+    assert (await count_poll(teacher, revealed)).result.totals == expected
+    await teaching.close_poll(teacher, revealed)
+    assert await totals(teacher, classroom.course) == [expected]
+    await teaching.ask_again(teacher, watching)
+    assert (await count_poll(teacher, await answer_poll(yusuf, 1))).result.totals == ONE_RIGHT[0]
+
+
+@pytest.mark.parametrize(
+    ("key", "right", "wrong", "label"),
+    [
+        ("1/3", "2/6", "0.333333333333", "1/3"),
+        ("\N{VULGAR FRACTION ONE THIRD}", "1/3", "0.33", "1/3"),
+        ("3/4", "0,75", "3", "0.75"),
+        ("1234567890123456", "1234567890123456", "1234567890123457", "1234567890123456"),
+    ],
+)
+def test_the_chart_marks_the_right_number_exactly(key, right, wrong, label):
+    question = number_question("How much?", key)
+    poll = Poll(1, 1, LessonPoll(question.prompt, 0))
+    bars = count_answers(poll, question.key, [Response(0, (text,)) for text in (right, wrong)]).bars()
+    assert {(bar.text, bar.count, bar.is_correct) for bar in bars} == {(label, 1, True), (wrong, 1, False)}
+
+
+@async_test
+async def test_a_graded_quiz_leaves_out_a_question_whose_answer_a_lesson_revealed(classroom):
+    teacher = classroom.instructor
+    bank = ItemBank(teacher, classroom.course)
+    shown = replace(illustrated_question(), attribution="CC BY")
+    unrevealed = QuizItem("Which is round?", shown.body)
+    ids, _sent = await bank.add([shown, unrevealed])
+    await ask(classroom, bank_question(unrevealed))
+    await ask(classroom, bank_question(shown))
+    await teaching.reveal(teacher, (await load_step(teacher, classroom.course)).poll)
+    await teaching.close_poll(teacher, (await load_step(teacher, classroom.course)).poll)
+    draft = QuizDraft("Final", "", await teacher.now_ms() + DAY, QuizPlan(tuple(map(FixedQuestion, ids))))
+    review = SharingReview()
+    quiz = await load_quiz(teacher, await publish_quiz_draft(bank, random_id(), draft, review=review))
+    assert (await load_staff_questions(teacher, quiz)).answer_key.sources == (ids[1],)
+    assert "in a lesson" in review.notes[0]
 
 
 @async_test

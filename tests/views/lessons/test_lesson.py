@@ -3,12 +3,17 @@
 import pytest
 from PySide6.QtCore import QSize, Qt
 from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QWidget
 
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.lessons import teaching
 from lms_desktop.client.lessons.questions import choice_question, text_question
-from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
+from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
+from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.lessons.projector import ProjectorWindow
 from lms_desktop.views.lessons.tiles import fit_tiles
 from lms_desktop.views.screen.page import Route
@@ -122,6 +127,22 @@ def test_a_second_screen_outlives_the_page_and_closes_on_lock(open_app):
     omar.wait_until(lambda: "0 of " in omar.visible_text(projector))
     omar.lock()
     omar.wait_until(lambda: closed or not projector.isVisible())
+
+
+def test_ask_holds_back_the_questions_of_graded_quizzes(open_app):
+    omar = open_app("A").sign_in("omar")
+    bank = ItemBank(omar.window.session, open_lesson(omar))
+    item = illustrated_question()
+    (secret, free), _sent = omar.run(bank.add([item, QuizItem("Which shape is round?", item.body)]))
+    draft = QuizDraft("Final exam", plan=QuizPlan((FixedQuestion(secret),)))
+    omar.run(save_quiz_draft(bank, random_id(), draft))
+    omar.press("live.ask")
+    omar.find(f"ask_room.bank.{free}")
+    dialog = omar.dialog("ask_room")
+    assert dialog.findChild(QWidget, f"ask_room.bank.{secret}") is None
+    omar.find("ask_room.graded").click()
+    omar.find(f"ask_room.bank.{secret}")
+    assert "Final exam" in omar.find(f"ask_room.bank.{secret}").accessibleName()
 
 
 def test_the_plan_can_be_projected_without_its_drafts(open_app):

@@ -3,7 +3,8 @@
 Publishing a practice quiz gives students' computers the key of every question that it can draw, and nothing
 can take that back. Each publication of a quiz is therefore compared with the quizzes of the other kind. By
 default, shared questions are left out of practice while there is time, and after that out of the graded quiz.
-Hiding them from published practice would tell students which they are.
+Hiding them from published practice would tell students which they are. A poll whose key was revealed in a
+lesson counts as published practice.
 
 A published or scheduled quiz has its own copy of its questions, which is compared instead of today's bank.
 """
@@ -24,6 +25,7 @@ from lms_desktop.client.records import load_records, save_record
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.courses.plan_items import ItemKind
+from lms_desktop.school.lessons import LessonPoll
 from lms_desktop.school.quizzes.bank import MAX_REVEALED_IDS, RevealedQuestions
 from lms_desktop.school.schema import ERASED_HASH
 
@@ -36,11 +38,12 @@ class QuizQuestions:
     """The questions that one version of a quiz can ask: its draft, or the copy that was made for students.
 
     Attributes:
-        quiz: Its entry in the plan, or None if it is known only from `RevealedQuestions` or the outbox.
+        quiz: Its entry in the plan, or None if only `RevealedQuestions`, polls or the outbox have it.
         is_delivered: Students' computers have received this version.
         is_scheduled: They will receive it at `quiz.scheduled_at`.
         ids: The questions' IDs in the bank.
         is_readable: False if the questions are not available on this computer.
+        is_from_lessons: These are the course's revealed polls, and not a quiz.
     """
 
     title: str
@@ -51,6 +54,7 @@ class QuizQuestions:
     ids: frozenset[int] = frozenset()
     items: tuple[QuizItem, ...] = ()
     is_readable: bool = True
+    is_from_lessons: bool = False
 
     def is_draft_of(self, plan_id: int) -> bool:
         """Return whether it belongs to this entry of the plan, and the entry is not published."""
@@ -93,7 +97,9 @@ class SharedQuestions:
         if not self.other.is_readable:
             text = _("“{title}” is not available on this computer, so its questions were not compared.")
             return text.format(title=self.other.title)
-        if self.other.is_revealed:
+        if self.other.is_from_lessons:
+            text = _("The class has already seen, in a lesson, the answers to:")
+        elif self.other.is_revealed:
             text = _("The practice quiz “{title}” has already revealed the answers to:")
         elif self.other.is_practice:
             text = _("The scheduled practice quiz “{title}” would reveal the answers to:")
@@ -135,7 +141,42 @@ async def find_shared_questions(bank: ItemBank, plan_id: int, plan: QuizPlan) ->
         return other.is_revealed or (other.is_practice and other.is_scheduled and not is_same_quiz)
 
     others = await load_quiz_questions(bank, is_relevant)
+    if not plan.settings.practice:
+        others.append(await _load_revealed_polls(bank))
     return await asyncio.to_thread(_compare, plan_questions(plan, bank.items), others)
+
+
+async def _load_revealed_polls(bank: ItemBank) -> QuizQuestions:
+    records = await load_records(bank.session, LessonPoll, course=bank.course, skip_locked=True)
+    polls = [record.content for record in records]
+    items = tuple(QuizItem(poll.prompt.text, poll.key) for poll in polls if poll.key is not None)
+    wordings = set(map(wording, items))
+    # A poll's text ends with its question's attribution.
+    ids = frozenset(
+        key
+        for key, item in bank.items.items()
+        if item.attribution and wording(item.with_attribution_in_text()) in wordings
+    )
+    return QuizQuestions(
+        "", None, is_practice=True, is_delivered=True, ids=ids, items=items, is_from_lessons=True
+    )
+
+
+async def find_graded_questions(bank: ItemBank) -> dict[int, str]:
+    """Return, by ID in the bank, the title of a graded quiz that can ask the question. `bank` must be loaded.
+
+    Drafts count, and so do finished quizzes, which an absent student may yet take. A quiz that is not
+    available on this computer could ask any question.
+    """
+    quizzes = await load_quiz_questions(bank, lambda quiz: not quiz.is_practice)
+    items = bank.items
+    return await asyncio.to_thread(
+        lambda: {
+            key: shared.other.title
+            for shared in _compare(items, quizzes)
+            for key in (shared.questions if shared.other.is_readable else items)
+        }
+    )
 
 
 def _compare(questions: Mapping[int, QuizItem], others: list[QuizQuestions]) -> list[SharedQuestions]:
