@@ -410,7 +410,9 @@ class LiveLessonPage(Page):
         self._collect.setVisible(self._work is not None)
         self._grade.setVisible(self._work is not None and is_private)
         text = _("&Show the class")
-        if (item := self.feed.step.item) is not None:
+        item = self.feed.step.item
+        # The title of work for selected students can name them.
+        if item is not None and (is_private or not item.summary.selected_only):
             title = self.fontMetrics().elidedText(item.title, Qt.TextElideMode.ElideRight, SHOWN_TITLE_PX)
             text = _("&Showing: {title}").format(title=escape_mnemonics(title))
         relabel(self._shown, text + "   ")  # room for the menu's arrow

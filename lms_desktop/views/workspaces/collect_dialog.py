@@ -14,13 +14,16 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.grade_changes.preview import confirm_changes
 from lms_desktop.views.quizzes.monitor.dialogs import report_waiting
 from lms_desktop.views.screen.page import Page
-from lms_desktop.views.widgets.common import label, named
+from lms_desktop.views.widgets.common import button, hbox, label, named, relabel
 from lms_desktop.views.widgets.dialogs import Dialog
-from lms_desktop.views.widgets.tables import Column, Table
+from lms_desktop.views.widgets.tables import CellCheck, Column, Table
 
 
 class CollectDialog(Dialog):
-    """Lists what will be collected from whom, and how old it is. One failure does not stop the others."""
+    """Lists what will be collected from whom, and how old it is. Staff can untick any student.
+
+    One failure does not stop the others.
+    """
 
     def __init__(
         self, page: Page, grading_list: GradingList, rows: Sequence[GradingRow], *, hide_names: bool
@@ -31,12 +34,17 @@ class CollectDialog(Dialog):
         self._page = page
         self._assignment = grading_list.row
         self._hide_names = hide_names
+        self._left_out: set[int] = set()
         self.table: Table[CollectableWork] = Table(
             "collect.students",
             _("Students"),
             [
                 Column(
-                    _("Student"), lambda work: _("Hidden") if hide_names else work.row.name, 180, strong=True
+                    _("Student"),
+                    lambda work: _("Hidden") if hide_names else work.row.name,
+                    180,
+                    strong=True,
+                    check=CellCheck(self._is_ticked, self._toggle),
                 ),
                 Column(
                     _("Last saved"),
@@ -56,7 +64,9 @@ class CollectDialog(Dialog):
             "Each student's last synced workspace and typed answer become their submission, labelled as "
             "collected. They can keep working, and resubmit while the assignment is open."
         )
-        self.add(label(text, wrap=True), self.table)
+        self._all = button(_("Clear selection"), "collect.all", kind="link", on_click=self._toggle_all)
+        self._all.hide()
+        self.add(label(text, wrap=True), self.table, hbox(self._all, None))
         self.add_status(self._progress)
         self.on_submit = self._collect
         self.submit_button.setEnabled(False)
@@ -64,8 +74,32 @@ class CollectDialog(Dialog):
 
     async def _load(self, grading_list: GradingList, rows: Sequence[GradingRow]) -> None:
         preview = await preview_collection(self._page.session, grading_list, rows, self._show_progress)
+        if self._hide_names:  # The order of the roster would give the names away.
+            preview.sort(key=lambda work: (work.saved_at, _describe(work)))
         self.table.set_rows(sorted(preview, key=lambda work: bool(work.skip_reason)))
-        self.submit_button.setEnabled(not all(work.skip_reason for work in preview))
+        self._update_controls()
+
+    @property
+    def _due(self) -> list[CollectableWork]:
+        return [work for work in self.table.rows.rows if self._is_ticked(work)]
+
+    def _is_ticked(self, work: CollectableWork) -> bool | None:
+        return None if work.skip_reason else work.row.student not in self._left_out
+
+    def _toggle(self, work: CollectableWork) -> None:
+        self._left_out ^= {work.row.student}
+        self._update_controls()
+
+    def _toggle_all(self) -> None:
+        rows = self.table.rows.rows
+        self._left_out = {work.row.student for work in rows} if self._due else set()
+        self.table.update_rows(rows)
+        self._update_controls()
+
+    def _update_controls(self) -> None:
+        self.submit_button.setEnabled(bool(self._due))
+        relabel(self._all, _("Clear selection") if self._due else _("Select all"))
+        self._all.setVisible(sum(not work.skip_reason for work in self.table.rows.rows) > 1)
 
     def _show_progress(self, done: int, total: int) -> None:
         self._progress.setRange(0, total)
@@ -76,7 +110,7 @@ class CollectDialog(Dialog):
         session = self._page.session
         queued = []
         errors = []
-        due = [work for work in self.table.rows.rows if not work.skip_reason]
+        due = self._due
         edit = changes.set_submitted(self._assignment.assignment, {work.row.student for work in due}, True)
         affected = await changes.preview_changes(session, self._assignment.course, edit)
         if self._hide_names:

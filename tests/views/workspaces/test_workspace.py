@@ -7,6 +7,8 @@ import zipfile
 from pathlib import Path
 
 import pytest
+from PySide6.QtCore import Qt
+from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
@@ -255,6 +257,10 @@ def test_staff_follow_the_class_and_collect_with_names_hidden(open_app: OpenApp,
     dialog = omar.dialog("collect")
     omar.wait_until(dialog.submit_button.isEnabled)
     assert (find_label_problems(dialog), dialog.table.rows.index(0, 0).data()) == ([], "Hidden")
+    dialog.table.selectRow(0)
+    for is_checked in (False, True):
+        QTest.keyClick(dialog.table, Qt.Key.Key_Space)
+        assert dialog.submit_button.isEnabled() is is_checked
     omar.press("collect.ok")
     omar.wait_for_text("1 submitted")
     zofia.wait_for_text("Collected by staff")
