@@ -26,6 +26,7 @@ from lms_desktop.client.files.preflight import (
     inspect_candidates,
 )
 from lms_desktop.client.submissions.submit import attachment_names
+from lms_desktop.client.submissions.typed_answers import describe_renaming
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _
 from lms_desktop.school.limits import MAX_SUBMISSION_BYTES
@@ -234,25 +235,23 @@ class SelectionStore:
         async with self._lock:
             await self._save(replace(await self._require(assignment), files=()))
 
-    async def submit(self, assignment: int, note: str, answer: bytes | None = None) -> None:
-        """Queue the selection for sending.
-
-        Args:
-            answer: The typed answer, which may be empty, or None if the form has no box for one.
-        """
+    async def submit(self, assignment: int, note: str, answer: bytes | None = None) -> str:
+        """Queue the selection with any typed `answer`. Return a notice if that takes a file's name, or ""."""
         async with self._lock:
             selection = await self._require(assignment)
             if selection.upload:  # by another tab
-                return
+                return ""
             files = [await self._build(assignment, file) for file in selection.outgoing()]
-            if answer is not None:
+            notice = ""
+            if answer:
+                notice = describe_renaming([file.name for file in files])
                 names = attachment_names([file.name for file in files])
                 files = [ChosenFile(name, file.data) for file, name in zip(files, names, strict=True)]
-            if answer:
                 files.append(ChosenFile(ANSWER_FILE_NAME, answer))
             files.sort(key=lambda file: file.name)
             upload = await self._uploads.add(assignment, selection.title, files, note)
             await self._save(replace(selection, upload=upload))
+            return notice
 
     async def reopen(self, assignment: int, upload: str) -> bool:
         """Make the selection that was submitted as `upload` editable, and return whether there is one."""

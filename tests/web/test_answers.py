@@ -292,6 +292,20 @@ async def test_an_attached_file_never_replaces_the_answer_and_collecting_keeps_i
 
 
 @async_test
+async def test_an_attached_file_keeps_its_name_unless_a_typed_answer_takes_it(classroom: Classroom) -> None:
+    work = await add_work(classroom)
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        await (tab := Tab(app)).open(f"assignment/{work}")
+        await tab.choose(ChosenFile("answer.txt", b"Attached"))
+        assert (await tab.press("Submit", text="")).message == ""
+        await eventually(lambda: not phone.has_files())
+        assert (await read_version(phone.student, work, 1))[0] == {"answer.txt": b"Attached"}
+        await tab.open(f"assignment/{await add_work(classroom)}")
+        await tab.choose(ChosenFile("answer.txt", b"Attached"))
+        assert "is sent as answer (2).txt" in (await tab.press("Submit", text="Typed")).message
+
+
+@async_test
 async def test_an_answer_opens_at_home_after_a_key_reset_and_is_gone_after_an_erasure(
     classroom: Classroom,
 ) -> None:

@@ -83,10 +83,17 @@ async def prepare_answer_with_files(
     elif text.strip() or not attached.size:
         check_answer(text, accepts_files=True)
         answer = await inspect_file(await _write_answer(text, folder))
-        if renamed:
-            template = _("Your file {name} is sent as {other}, because your typed answer takes that name.")
-            notice = template.format(name=renamed[0], other=renamed[1])
+        notice = describe_renaming(names)
     return _require_changed(replace(await attach_to_answer(session, attached, answer), name_clash=notice))
+
+
+def describe_renaming(names: list[str]) -> str:
+    """Say which of these attached files gets another name beside a typed answer, or return ""."""
+    for name, other in zip(names, attachment_names(names), strict=True):
+        if name != other:
+            template = _("Your file {name} is sent as {other}, because your typed answer takes that name.")
+            return template.format(name=name, other=other)
+    return ""
 
 
 async def _repeats_last_version(

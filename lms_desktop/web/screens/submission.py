@@ -261,13 +261,14 @@ async def submit(  # noqa: PLR0913 - the page passes each of the form's fields b
     elif seen is None or parse_version(seen) == saved.clock:
         answer.autosave.edit(text, saved.submitted)
     data = text.encode(errors="replace") if text.strip() else b""
+    notice = ""
     if has_files:
-        await app.selections.submit(int(assignment), note or "", data)
+        notice = await app.selections.submit(int(assignment), note or "", data)
     else:
         await app.uploads.add(int(assignment), title, [ChosenFile(ANSWER_FILE_NAME, data)], note or "")
     answer.is_started = False
     await app.save_autosave(f"note/{assignment}", "")
-    return Effect()
+    return Effect(notice)
 
 
 async def submit_files(
@@ -277,9 +278,9 @@ async def submit_files(
     autosave = f"note/{assignment}"
     note = await app.load_autosave(autosave) if note is None else note
     answer = (await _unsubmitted_text(app, assignment)).encode() if with_text else None
-    await app.selections.submit(int(assignment), note, answer)
+    notice = await app.selections.submit(int(assignment), note, answer)
     await app.save_autosave(autosave, "")
-    return Effect()
+    return Effect(notice)
 
 
 async def start_over(app: App, *, assignment: str) -> Effect:
