@@ -35,6 +35,7 @@ class EditBuffer:
         sha256: The hash of `saved`, or None for a new file. A file with another hash is never overwritten.
         error: Why the last write failed.
         lost_encoding: The encoding that the file had until it needed UTF-8, or "".
+        is_missing: The file was on disk, but had gone when it was last loaded.
     """
 
     text: str = ""
@@ -42,6 +43,7 @@ class EditBuffer:
     sha256: bytes | None = None
     error: FileWriteError | None = None
     lost_encoding: str = ""
+    is_missing: bool = False
 
     @property
     def is_dirty(self) -> bool:
@@ -88,6 +90,7 @@ class EditBuffers:
                     raise
                 found = None
             buffer = self.by_name.setdefault(name, EditBuffer())
+            buffer.is_missing = found is None and buffer.sha256 is not None
             if found is not None and not buffer.is_dirty:
                 buffer.saved, buffer.sha256 = found
                 buffer.text = buffer.saved.text
@@ -157,6 +160,7 @@ class EditBuffers:
                 buffer.sha256 = digest
                 buffer.saved = edited
                 buffer.error = None
+                buffer.is_missing = False
                 self.write_count += 1
                 self._on_written()
 

@@ -53,6 +53,11 @@ class WorkspaceManager:
         """The workspaces whose folders are in use."""
         return [workspace for workspace in self._workspaces.values() if workspace.is_open]
 
+    @property
+    def has_unwritten_code(self) -> bool:
+        """Whether typing in the code editor is only in memory, as on a full disk. Signing out loses it."""
+        return any(workspace.buffers.errors for workspace in self.opened)
+
     def attend(self, row: AssignmentRow) -> tuple[Workspace, PresenceReporter]:
         """Return an assignment's workspace, which may not be open yet, and report the student as present."""
         workspace = self._workspace_for(row)

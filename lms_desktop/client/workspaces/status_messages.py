@@ -5,13 +5,21 @@ from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _
 
 
-def describe_saving(workspace: Workspace) -> str:
-    """Return the code editor's short status. Only "Saved" means that the work survives this computer."""
+def describe_saving(workspace: Workspace, shown: str) -> str:
+    """Return the code editor's short status, while it shows the file named `shown`.
+
+    Only "Saved" means that the work survives this computer.
+    """
     if workspace.buffers.errors:
         return _("Not saved")
     if workspace.buffers.is_dirty:
         return _("Saving ...")
-    if workspace.is_syncing or workspace.unsynced or workspace.error:
+    buffer = workspace.buffers.by_name.get(shown)
+    if buffer is not None and buffer.is_missing:
+        return _("This file was deleted or renamed")
+    # Generated files, such as those that .gitignore lists, are never synced.
+    is_left_out = buffer is not None and bool(buffer.text) and shown not in workspace.listing.files
+    if is_left_out or workspace.is_syncing or workspace.unsynced or workspace.error:
         return _("Saved on this computer")
     return _("Saved")
 

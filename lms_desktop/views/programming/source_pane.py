@@ -21,13 +21,15 @@ MAX_NAME_CHARS = 100
 class SourcePane(QWidget):
     """Shows one file at a time. Each keeps its own undo history. The page lays out `chooser`.
 
-    Emits `edited` after typing, and `moved` when the file or the caret's position has changed.
+    Emits `edited` after typing, `shown` after loading a file, and `moved` when the file or the caret's
+    position has changed.
 
     Attributes:
         name: The file that is shown. It need not exist before the student types in it.
     """
 
     edited = Signal()
+    shown = Signal()
     moved = Signal()
 
     def __init__(self, page: Page) -> None:
@@ -89,6 +91,7 @@ class SourcePane(QWidget):
             self._stack.setCurrentWidget(self._editors[name])
         self.name = name
         self._list_files()
+        self.shown.emit()
         self.moved.emit()
 
     def _add_editor(self, name: str, text: str) -> None:

@@ -84,7 +84,10 @@ class LessonEndWatcher(QObject):
             self.tasks.start(self._sign_out_if_safe(), key="sign_out", on_error=_is_retried)
 
     async def _sign_out_if_safe(self) -> None:
-        is_saved = self._session.locked or await self._save_work()  # Locking has already saved it.
+        if self._session.locked:  # Locking has already saved all that could be.
+            is_saved = not self._context.workspaces.has_unwritten_code
+        else:
+            is_saved = await self._save_work()
         if await self._is_in_exam():
             self.timer.stop()
             self._warn("")
@@ -106,7 +109,7 @@ class LessonEndWatcher(QObject):
         workspaces = self._context.workspaces
         await workspaces.flush()
         reminders = await load_reminders(self._session, workspaces.opened)
-        if reminders.open_files or any(workspace.buffers.errors for workspace in workspaces.opened):
+        if reminders.open_files or workspaces.has_unwritten_code:
             return False
         if is_reset_at_boot() and reminders.has_work and not reminders.is_synced:
             return False

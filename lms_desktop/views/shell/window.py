@@ -774,7 +774,8 @@ class AppWindow(QWidget):
 
     def _on_sign_out_timeout(self) -> None:
         """Sign out a student who has not returned, to free the computer. Their work is kept."""
-        if self.tasks.is_running("attempt"):  # an unlock or sign-in is in progress
+        would_lose_code = self.shell is not None and self.shell.context.workspaces.has_unwritten_code
+        if would_lose_code or self.tasks.is_running("attempt"):  # an unlock or sign-in is in progress
             self._sign_out_timer.restart()
         elif self.session is not None and self.session.locked:
             message = _("{name} was signed out due to inactivity. Their work has been saved.")

@@ -77,6 +77,7 @@ class CodePage(Page):
         self._details: AssignmentDetails | None = None
         self.source = SourcePane(self)
         self.source.edited.connect(self._show_status)
+        self.source.shown.connect(self._show_status)
         self.source.moved.connect(self._on_moved)
         self.results = ResultsPane(self, self._read_program)
         self.results.line_chosen.connect(self._show_line)
@@ -241,7 +242,7 @@ class CodePage(Page):
             self.on_files_edited()  # The student may come from another editor, and type at once.
 
     def _show_status(self) -> None:
-        self._saving.setText(describe_saving(self.workspace))
+        self._saving.setText(describe_saving(self.workspace, self.source.name))
         if self.workspace.buffers.is_dirty:
             self._status_timer.start()
         self._problems.set_message(describe_problems(self.workspace), "warning")

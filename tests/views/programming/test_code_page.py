@@ -127,6 +127,26 @@ def test_another_editors_changes_are_shown_or_kept_beside_hers(open_app, tmp_pat
     assert on_disk(zofia) == {"main.py": b"mine\n", "shapes.py": b""}
 
 
+def test_a_file_that_is_not_synced_is_never_called_saved(open_app, tmp_path):
+    zofia = open_app("A").sign_in("zofia")
+    open_editor(zofia, publish(zofia, [write(tmp_path / "main.py")]))
+    workspace = zofia.page.workspace
+
+    def synced_status():
+        zofia.run(workspace.sync())
+        zofia.wait_until(lambda: not workspace.is_syncing)
+        zofia.page.on_files_edited()
+        zofia.run(zofia.page.tasks.wait_for("reload"))
+        return zofia.page._saving.text()
+
+    type_lines(zofia, "mine")
+    assert synced_status() == "Saved"
+    (workspace.folder.path / "main.py").rename(workspace.folder.path / "main.py~")
+    assert "deleted or renamed" in synced_status()
+    zofia.run(zofia.page.source.show_file("main.py~"))  # Backup files stay out of the workspace.
+    assert synced_status() == "Saved on this computer"
+
+
 def test_code_that_cannot_be_written_is_kept_and_never_called_saved(open_app, tmp_path, monkeypatch):
     def fail(*_arguments):
         raise OSError(errno.ENOSPC, "No space left on device")
@@ -143,5 +163,11 @@ def test_code_that_cannot_be_written_is_kept_and_never_called_saved(open_app, tm
         zofia.press("header.leave", settle=False)
         assert "main.py" in zofia.visible_text(zofia.dialog("reminder"))
         zofia.press("reminder.cancel")
+        zofia.lock()
+        zofia.window._on_sign_out_timeout()
+        zofia.run(zofia.window.shell.lesson_end._sign_out_if_safe())
+        assert not zofia.window.tasks.is_running("leave")
+        zofia.unlock("zofia")
+        assert zofia.find("code.text").code == "precious\n"
     assert zofia.run(zofia.window.shell.lesson_end._save_work())
     assert on_disk(zofia) == {"main.py": b"precious\n"}
