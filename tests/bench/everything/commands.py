@@ -12,7 +12,6 @@ import msgspec
 import psutil
 
 from lms_desktop.assessment.paper.layout import PrintLayout
-from tests.bench.everything.fixtures import write_scans
 from tests.bench.school_year.school import SchoolYear
 
 # The school's keys were wrapped with the tests' fast key derivation.
@@ -88,6 +87,8 @@ def _write_inputs(year: SchoolYear) -> None:
 
 
 def _scan_printed_test() -> None:
+    from tests.bench.everything.fixtures import write_scans  # slow to import
+
     layout = msgspec.json.decode(Path("test/layout.json").read_bytes(), type=PrintLayout)
     write_scans(Path("scans.pdf"), Path("test/copies.pdf").read_bytes(), layout)
 

@@ -8,9 +8,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from lms_desktop.assessment.paper.layout import PrintLayout
+from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.courses.course import add_assignment
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.paper.print_runs import save_print_run
+from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.report_cards import issuing, signing
 from lms_desktop.client.report_cards.class_cards import load_card_sheet
@@ -20,6 +22,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.gradebook.gradebook import list_gradebook_students
 from tests.bench.school_year.school import SchoolYear, now_ms
+from tests.e2e.lab import submit_file
 from tests.support.paper.paper import print_bubble_test, scan, scanner_pdf, write_copies
 from tests.support.paper.paper_quizzes import ITEMS, publish_test
 from tests.support.paper.piles import add_paper_test
@@ -28,7 +31,7 @@ from tests.support.paper.quiz_scripts import scan_script
 if TYPE_CHECKING:
     from tests.bench.everything.window import TimedWindow
 
-SCANNED_COPIES = 30
+CLASS_SIZE = 30
 PROGRAM = "".join(f"def add_{n}(x):\n    return x + {n}\n\n\n" for n in range(50)) + "print(add_1(1))\n"
 
 
@@ -38,11 +41,10 @@ def write_scans(path: Path, copies: bytes, layout: PrintLayout) -> None:
     path.write_bytes(scanner_pdf([scan(page.image, rng) for page in write_copies(copies, layout, 1)]))
 
 
-async def _teacher(app: TimedWindow) -> Session:
-    passphrase = SchoolYear.load(app.folder).passphrases["teacher"]
-    return await sign_in(
-        app.session.link, username="teacher", passphrase=passphrase, user_data=app.folder / "staff"
-    )
+async def _sign_in(app: TimedWindow, username: str = "teacher") -> Session:
+    passphrase = SchoolYear.load(app.folder).passphrases[username]
+    user_data = app.folder / "others"
+    return await sign_in(app.session.link, username=username, passphrase=passphrase, user_data=user_data)
 
 
 async def _list_students(teacher: Session, course_id: int) -> list[int]:
@@ -55,7 +57,7 @@ async def add_printed_test(app: TimedWindow) -> None:
     """Publish `printed`, print it for one class, and write their scans."""
     course_id = app.ids["course"]
     app.ids["printed"] = await add_paper_test(app.session, course_id)
-    students = (await _list_students(app.session, course_id))[:SCANNED_COPIES]
+    students = (await _list_students(app.session, course_id))[:CLASS_SIZE]
     test = await asyncio.to_thread(print_bubble_test, 9, len(students))
     await save_print_run(
         app.session, test.layout, course=course_id, assignment=app.ids["printed"], students=students
@@ -67,7 +69,7 @@ async def add_scanned_quiz(app: TimedWindow) -> None:
     """Publish `scanned`, with a script for each student. Every tenth has unclear marks."""
     if "scanned" in app.ids:
         return
-    teacher = await _teacher(app)
+    teacher = await _sign_in(app)
     work = await publish_test(teacher, app.ids["course"], kinds=tuple(ITEMS))
     app.ids["scanned"] = work.row.assignment
     quiz = await load_quiz(teacher, work.row.assignment)
@@ -80,7 +82,7 @@ async def add_program(app: TimedWindow) -> None:
     """Publish `program`, whose starter file has 200 lines."""
     if "program" in app.ids:
         return
-    teacher = await _teacher(app)
+    teacher = await _sign_in(app)
     path = app.folder / "main.py"
     path.write_text(PROGRAM)
     content = Assignment("Program", "Add.", None, now_ms() + DAY, teacher.zone, 2000)
@@ -91,7 +93,7 @@ async def add_program(app: TimedWindow) -> None:
 
 async def release_own_card(app: TimedWindow) -> None:
     """Give the student a report card for `term`."""
-    teacher = await _teacher(app)
+    teacher = await _sign_in(app)
     (term,) = await load_terms(teacher)
     app.ids["term"] = term.id
     grades = await issuing.load_term_sheet(teacher, course=app.ids["course"], term=term)
@@ -101,3 +103,26 @@ async def release_own_card(app: TimedWindow) -> None:
     own_cards = [line for line in cards.lines if line.student == app.ids["student"]]
     await signing.release_cards(teacher, await signing.sign_cards(teacher, cards, own_cards))
     teacher.sign_out()
+
+
+async def start_attempts(app: TimedWindow) -> None:
+    """Let a class answer half of `open_quiz`. The first student starts it in a step of their own."""
+    for username in SchoolYear.load(app.folder).courses[0].roster[1:CLASS_SIZE]:
+        student = await _sign_in(app, username)
+        attempt = await start_attempt(student, app.ids["open_quiz"])
+        for prompt in attempt.prompts[::2]:
+            attempt.answer(Response(prompt.item, ("0",)))
+        await attempt.close()
+        student.sign_out()
+
+
+async def add_team_work(app: TimedWindow) -> None:
+    """Publish `team_work`, and submit it as the first student. The next three are `members`."""
+    submitter = await _sign_in(app, "student0")
+    students = await _list_students(app.session, app.ids["course"])
+    app.ids["members"] = [student for student in students if student != submitter.person.number][:3]
+    content = Assignment("Poster", "", None, now_ms() + DAY, app.session.zone, 1000, allows_partners=True)
+    sent = await add_assignment(app.session, course=app.ids["course"], content=content)
+    app.ids["team_work"] = sent.record_id
+    await submit_file(submitter, sent.record_id, app.folder / "kit.pdf")
+    submitter.sign_out()

@@ -26,7 +26,7 @@ class Step(NamedTuple):
         times: How often it is repeated. The mean is reported.
         quiet_s: If a task never ends, such as a quiz's clock, the step is over after this long without work.
         prepare: Runs first, and is not timed.
-        needs: A package of `client` that an earlier build may lack. The step is then skipped.
+        needs: A module of `client` that an earlier build may lack. The step is then skipped.
     """
 
     name: str
@@ -189,6 +189,12 @@ async def _ask_class(app: TimedWindow) -> None:
     )
 
 
+async def _set_team(app: TimedWindow) -> None:
+    await api("grading.partners").update_team(
+        app.session, app.page.list.selected_row(), add=app.ids["members"]
+    )
+
+
 _TEACHER = (
     _sign_in("teacher", "instructor"),
     visit("course", "course", "course"),
@@ -226,7 +232,7 @@ _TEACHER = (
     visit("read_status", "read_status", "pdf"),
     visit("announcements", "announcements", "course"),
     visit("report_cards", "report_cards", "form"),
-    visit("quiz_attempts", "coursework", "open_quiz", quiet_s=0.8),
+    visit("quiz_attempts", "coursework", "open_quiz", prepare=_fixture("start_attempts"), quiet_s=0.8),
     visit("lesson", "live", "course", "open", quiet_s=0.8, needs="lessons"),
     Step("lesson_ask", _ask_class, quiet_s=0.8, needs="lessons"),
     Step("projector", lambda app: app.window.shell.toggle_projector(), quiet_s=0.8, needs="lessons"),
@@ -247,6 +253,11 @@ _GRADER = (
     Step("publish", _publish),
     visit("dashboard", "instructor"),
     Step("dashboard_publish", _publish),
+    visit(
+        "team_work", "grading", "team_work", prepare=_fixture("add_team_work"), needs="grading.team_sharing"
+    ),
+    Step("team_set", _set_team, needs="grading.team_sharing"),
+    Step("team_grade", _save_and_next, needs="grading.team_sharing"),
 )
 _STUDENT = (
     _sign_in("student0", "student"),
