@@ -11,6 +11,9 @@ from lms_desktop.assessment.paper.layout import PrintLayout
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.courses.course import add_assignment
 from lms_desktop.client.courses.terms import load_terms
+from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.paper.print_runs import save_print_run
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.publishing import load_quiz
@@ -126,3 +129,14 @@ async def add_team_work(app: TimedWindow) -> None:
     app.ids["team_work"] = sent.record_id
     await submit_file(submitter, sent.record_id, app.folder / "kit.pdf")
     submitter.sign_out()
+
+
+async def release_own_quiz(app: TimedWindow) -> None:
+    """Score and release the student's `quiz`, unless the grader's steps have done so."""
+    teacher = await _sign_in(app)
+    students = [app.ids["student"]]
+    (row,) = (await load_grading_list(teacher, assignment=app.ids["quiz"], students=students)).rows
+    if row.released is None:
+        await QuizScorer(teacher, app.ids["quiz"], students=students).score()
+        await release_grades(teacher, preview=await preview_release(teacher, assignment=app.ids["quiz"]))
+    teacher.sign_out()

@@ -265,7 +265,7 @@ _STUDENT = (
     visit("my_work", "grades"),
     visit("course_grades", "course_grades", "course"),
     visit("feedback", "assignment", "released"),
-    visit("quiz_review", "quiz_review", "quiz"),
+    visit("quiz_review", "quiz_review", "quiz", prepare=_fixture("release_own_quiz")),
     visit("discussion", "assignment", "topic"),
     Step("discussion_post", _post),
     visit("messages", "questions"),
