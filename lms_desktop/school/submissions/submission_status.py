@@ -651,7 +651,7 @@ class ProgressRow(Row):
 class GradingSummaryRow(Row):
     """An assignment's student counts by grading stage. ``to_grade`` omits exemptions and practice.
 
-    For work on paper, ``submitted`` counts scripts.
+    A team is one piece of work to grade. For work on paper, ``submitted`` counts scripts.
     """
 
     course_title: str
@@ -683,6 +683,7 @@ class _StatusCount(Row):
 
     Attributes:
         owner: The ID of the student or assignment to which the count belongs.
+        team_submission: The ID of the work, if several students may share it and drafts are counted.
     """
 
     course: int
@@ -700,6 +701,7 @@ class _StatusCount(Row):
     has_script_change: bool
     has_draft: bool
     needs_grading: bool
+    team_submission: int | None
     size: int
 
     @property
@@ -742,9 +744,14 @@ GROUP BY {", ".join(str(column) for column in range(1, len(_StatusCount.__struct
 """
 _WITH_DRAFTS = f"""{_HAS_SCRIPT_CHANGE} AS has_script_change,
     t.grade IS NOT NULL AND t.grade IS NOT t.released AS has_draft,
-    t.submission IS NOT NULL AND {_GRADED} IS NOT t.submission AS needs_grading"""
+    t.submission IS NOT NULL AND {_GRADED} IS NOT t.submission AS needs_grading,
+    iif(EXISTS (
+        SELECT 1 FROM school_partners w
+        WHERE w.assignment = a.assignment AND e.student IN (w.submitter, w.partner)
+    ), t.submission, NULL) AS team_submission"""
 _WITHOUT_DRAFTS = f"""0 AS has_script_change, 0 AS has_draft,
-    t.submission IS NOT NULL AND {_RELEASED_FOR} IS NOT t.submission AS needs_grading"""
+    t.submission IS NOT NULL AND {_RELEASED_FOR} IS NOT t.submission AS needs_grading,
+    NULL AS team_submission"""
 _LAST_JOINED = """max(e.timestamp, (
     SELECT max(b.joined_at) FROM school_memberships b WHERE b.owner = e.course AND b.student = e.student))"""
 _MAY_BE_WAIVED = f"({_LAST_JOINED} > max(a.timestamp, r.due) AND {EXPECTS_WORK_SQL})"
@@ -834,15 +841,20 @@ def list_grading_summaries(
 ) -> list[GradingSummaryRow]:
     """Return grading counts for each active assignment with students that `person` teaches, by due date."""
     counts: dict[int, Counter[str]] = defaultdict(Counter)
+    counted_teams: set[int] = set()
     sql = _STATUS_COUNTS.format(owner="a.assignment", grading=_WITH_DRAFTS, where=f"NOT k.archived {_TAUGHT}")
     for group in fetch_rows(
         _StatusCount, db.execute(sql, (encode_accommodations(accommodations), person, person))
     ):
         status = group.status
+        to_grade = group.size * status.is_to_grade
+        if to_grade and group.team_submission is not None:
+            to_grade = int(group.team_submission not in counted_teams)
+            counted_teams.add(group.team_submission)
         counts[group.owner].update(
             enrolled=group.size * (status.facts.is_assigned or status.is_received),
             submitted=group.size * status.is_received,
-            to_grade=group.size * status.is_to_grade,
+            to_grade=to_grade,
             drafts=group.size * group.has_draft,
             released=group.size * group.is_released,
         )
