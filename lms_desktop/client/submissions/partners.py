@@ -49,13 +49,16 @@ async def load_own_partners(session: Session, details: AssignmentDetails) -> Own
         lines.append(PartnerLine(_("Also in the team: {names}").format(names=", ".join(others))))
     joined = next((pair for pair in own_pairs if pair.is_confirmed and pair.partner == status.student), None)
     versions = await _load_versions(session, details) if joined else ()
-    if joined and status.is_shared and session.supports(TeamWork):
+    if joined and joined.has_access and status.is_shared:
         if joined.is_work_erased:
             lines.append(PartnerLine(_("The work was erased by an administrator.")))
         elif all(version.submission != status.submission for version in versions):
             lines.append(PartnerLine(_("You can open the latest version once an instructor has signed in.")))
     choices = await _load_choices(session, details, own_pairs)
-    if session.supports(TeamWork) and (choices or any(pair.submitter == status.student for pair in pairs)):
+    may_share = any(
+        pair.submitter == status.student and (pair.has_access or not pair.is_confirmed) for pair in pairs
+    )
+    if session.supports(TeamWork) and (choices or may_share):
         lines.append(PartnerLine(_("Confirmed members can open your work, but not your private comment.")))
     return OwnPartners(tuple(lines), choices, versions)
 

@@ -29,7 +29,7 @@ def _require_team_submission(db: Database, command: RecordSave) -> None:
         SELECT 1 FROM school_submissions s CROSS JOIN school_items i ON i.item = s.submission
         CROSS JOIN school_partners w ON w.assignment = s.assignment AND w.submitter = s.student
         WHERE s.submission = ? AND s.assignment = ? AND w.partner = ? AND w.state = {PartnerState.CONFIRMED:d}
-            AND {is_live_sql("i")}"""
+            AND w.has_access AND {is_live_sql("i")}"""
     parameters = (command.parts[0], command.assignment, command.student)
     require_row(db, Outcome.UNKNOWN_SUBMISSION, sql, parameters)
 
@@ -99,6 +99,7 @@ _TAUGHT_PAIRS: Final = f"""(
     CROSS JOIN school_courses k ON k.course = f.course AND NOT k.archived
     CROSS JOIN school_assignments a ON a.course = k.course AND NOT a.archived
     CROSS JOIN school_partners w ON w.assignment = a.assignment AND w.state = {PartnerState.CONFIRMED:d}
+        AND w.has_access
     CROSS JOIN school_enrolments e ON e.course = k.course AND e.student = w.partner AND e.active
     WHERE f.person = :person AND :assignment IN (0, a.assignment)
         AND {teaches_student_sql("w.submitter")} AND {teaches_student_sql("w.partner")})"""

@@ -41,6 +41,7 @@ from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
+    active_rules_version,
     execute_for_entries,
     register_tables,
     require,
@@ -98,6 +99,7 @@ CREATE TABLE IF NOT EXISTS school_partners (
     partner INTEGER NOT NULL,
     state INTEGER NOT NULL,
     accepted_at INTEGER,
+    has_access INTEGER NOT NULL DEFAULT 0,
     PRIMARY KEY (assignment, submitter, partner)
 ) WITHOUT ROWID;
 """)
@@ -192,10 +194,13 @@ def _is_confirmed(db: Database, key: tuple[int, int, int]) -> bool:
 
 
 def _save(db: Database, key: tuple[int, int, int], state: PartnerState, accepted_at: int | None) -> None:
+    # Before version 3, a confirmation shared only the grade, so staff annotated the work for one reader.
+    has_access = state is PartnerState.CONFIRMED and active_rules_version(db) >= 3
     sql = """
-        INSERT INTO school_partners VALUES (?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
-        SET state = excluded.state, accepted_at = coalesce(excluded.accepted_at, accepted_at)"""
-    db.execute(sql, (*key, state, accepted_at))
+        INSERT INTO school_partners VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
+        SET state = excluded.state, accepted_at = coalesce(excluded.accepted_at, accepted_at),
+            has_access = excluded.has_access"""
+    db.execute(sql, (*key, state, accepted_at, has_access))
 
 
 def _remove(db: Database, key: tuple[int, int, int]) -> None:
@@ -265,6 +270,8 @@ class PartnerRow(Row):
     Attributes:
         accepted_at: When staff last confirmed them (Unix ms), if ever.
         is_work_erased: The submitter's current submission has been erased.
+        has_access: If confirmed, they may open the work. A confirmation before rules version 3 gave only the
+            grade, until staff repeat it.
     """
 
     submitter: int
@@ -274,6 +281,7 @@ class PartnerRow(Row):
     is_confirmed: bool
     accepted_at: int | None
     is_work_erased: bool = False
+    has_access: bool = False
 
 
 @query(remote=Remote("student", rows=Scope.NONE, arguments=Scope.ASSIGNMENT))

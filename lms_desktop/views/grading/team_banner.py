@@ -52,7 +52,7 @@ class _TeamState(NamedTuple):
     """What the banner offers for one student.
 
     Attributes:
-        to_confirm: The IDs of the students whom they named, and who can join.
+        to_confirm: The IDs of the students whom they named and who can join, and of members who lack access.
         submitter: The classmate whose page has the team's work and controls.
     """
 
@@ -71,13 +71,15 @@ def _describe_member(student: GradingRow, submitter: GradingRow) -> _TeamState:
     return _TeamState(text.format(name=submitter.name), submitter=submitter)
 
 
-def _describe_team(student: GradingRow, rows: Rows) -> _TeamState:
+def _describe_team(student: GradingRow, rows: Rows, *, can_share: bool) -> _TeamState:
     if (submitter := find_submitter(student, rows)) is not None:
         return _describe_member(student, submitter)
     members = _list_partners(student, rows, is_confirmed=True)
     named = _list_partners(student, rows, is_confirmed=False)
     ready = [row for row in named if not _obstacle(row, student)]
     separate = [row for row in members if not row.accepts_copied_grade]
+    lacks_access = {pair.partner for pair in student.partners if can_share and not pair.has_access}
+    unshared = [row for row in members if row.student in lacks_access and not row.is_inactive]
     named_by = [
         rows[pair.submitter]
         for pair in student.partners
@@ -86,6 +88,7 @@ def _describe_team(student: GradingRow, rows: Rows) -> _TeamState:
     groups = (
         (_("Team: {names}."), [student, *members] if members else []),
         (_("Separate grade: {names}."), separate),
+        (_("Confirm the team to share the work and its annotations with {names}."), unshared),
         (_("Named as partners, not confirmed: {names}."), ready),
         (_("Named as a partner by {names}."), named_by),
     )
@@ -98,7 +101,7 @@ def _describe_team(student: GradingRow, rows: Rows) -> _TeamState:
     if any(not {pair.submitter, pair.partner} <= rows.keys() for pair in student.partners):
         lines.append(_("A partner has left the course, or is not one of your students."))
     if student.has_submitted:
-        return _TeamState(" ".join(lines), tuple(row.student for row in ready))
+        return _TeamState(" ".join(lines), tuple(row.student for row in (*unshared, *ready)))
     return _TeamState(" ".join(lines), submitter=next(iter(named_by), None))
 
 
@@ -198,7 +201,9 @@ class TeamBanner(Banner):
     def show_student(self, student: GradingRow, shown: GradingList) -> None:
         """Update the text and buttons. The buttons are never rebuilt, so that they keep the focus."""
         self._shown = student, shown
-        self._state = state = _describe_team(student, {row.student: row for row in shown.rows})
+        rows = {row.student: row for row in shown.rows}
+        can_share = shown.row.takes_partners and self._page.session.supports(TeamWork)
+        self._state = state = _describe_team(student, rows, can_share=can_share)
         can_edit = student.has_submitted and state.submitter is None
         can_edit = can_edit and (shown.row.takes_partners or bool(student.partners))
         relabel(self._edit, _("Edit team ...") if state.text else _("Set team ..."))

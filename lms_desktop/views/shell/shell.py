@@ -447,6 +447,8 @@ class Shell(QWidget):
         elif work := changes.select(Changes.SUBMISSIONS | Changes.GRADES):
             self.tasks.start(self._load_inbox(work), key="navigation")
             self.tasks.start(self.context.rewrapper.run_if_stale(work))
+            if work.areas & Changes.GRADES:
+                self._jobs.share_team_work()
 
     def refresh_status(self) -> None:
         """Reload the sync status in the header."""

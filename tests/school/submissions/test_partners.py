@@ -7,6 +7,7 @@ from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
 from lms_desktop.school.courses.courses import CourseEnrol, CourseUnenrol
 from lms_desktop.school.courses.overrides import Accommodation
 from lms_desktop.school.grading.grades import GradeDraft
+from lms_desktop.school.grading.team_work import list_team_versions
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import Role
 from lms_desktop.school.submissions import submission_status as statuses
@@ -147,3 +148,28 @@ def test_a_confirmed_partner_is_told_until_unsubmitted_work_returns(
     assert [row.assignment for row in list_partner_withdrawals(db, classroom.bo)] == [poster.id]
     poster.submit(classroom.ann)
     assert not list_partner_withdrawals(db, classroom.bo)
+
+
+def test_a_team_counts_once_as_work_to_grade(classroom: Classroom, poster: Poster) -> None:
+    def count_to_grade(*accommodations: Accommodation) -> int:
+        summaries = statuses.list_grading_summaries(poster.world.db, classroom.instructor, accommodations)
+        return next(row.to_grade for row in summaries if row.assignment == poster.id)
+
+    poster.decide()
+    assert count_to_grade() == 1
+    assert count_to_grade(Accommodation(poster.id, classroom.ann, None, exempt=True)) == 1
+    poster.submit(poster.enrol("cyrus"))
+    assert count_to_grade() == 2
+
+
+def test_a_partner_from_before_teams_gets_no_access_until_confirmed_again(
+    classroom: Classroom, poster: Poster
+) -> None:
+    db = poster.world.db
+    db.execute("UPDATE school_settings SET rules_version = 2")
+    poster.decide()
+    db.execute("UPDATE school_settings SET rules_version = 3")
+    assert poster.partner_status().is_shared
+    assert not list_team_versions(db, classroom.instructor, 0, True)
+    poster.decide()
+    assert [row.partner for row in list_team_versions(db, classroom.instructor, 0, True)] == [classroom.bo]

@@ -81,6 +81,10 @@ def test_a_team_is_set_graded_once_and_read_by_its_member(open_app, tmp_path: Pa
     assert shown(yusuf.page.marked_work.file) == b"Light bends."
     assert "Drop files here" not in yusuf.visible_text()
 
+    omar.settle()
+    omar.run(work.annotate("And why?"))  # The instructor's window shares it unasked.
+    yusuf.wait_until(lambda: len(yusuf.page.marked_work.annotated.annotations) == 2)
+
     (tmp_path / "poster.txt").write_text("Light bends in water.")
     omar.run(submit_file(mia, work.assignment, tmp_path / "poster.txt"))
     yusuf.press("partners.version.2")  # The instructor's window has shared it unasked.
