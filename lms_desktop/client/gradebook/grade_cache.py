@@ -34,6 +34,7 @@ _UNRELATED_AREAS: Final = (
     | Changes.ATTENDANCE
     | Changes.AUDIT
     | Changes.DRAFTS
+    | Changes.LESSON
     | Changes.MACHINES
     | Changes.MATERIALS
     | Changes.MESSAGES
