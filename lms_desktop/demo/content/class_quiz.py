@@ -7,6 +7,7 @@ from typing import Final
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizKey
 from lms_desktop.client.concurrency import run_concurrently
+from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes.attempt import QuizAttempt, start_attempt
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions
@@ -37,7 +38,7 @@ class QuizLesson:
         self._attempts: dict[str, QuizAttempt] = {}
 
     def schedule(self, start_ms: int, release_ms: int) -> None:
-        """Schedule the attempts, and the release of their scores."""
+        """Schedule the attempts, and the end of the quiz with the release of their scores."""
         self._timeline.at(start_ms, self._start)
         for index, minutes in enumerate(_MINUTES_TAKEN):
             self._timeline.at(
@@ -78,5 +79,9 @@ class QuizLesson:
         return Response(item, (*others, last))
 
     async def _score(self) -> None:
-        await QuizScorer(self._classroom.instructor, self._classroom.assignments[self._title]).score()
+        instructor = self._classroom.instructor
+        assignment = self._classroom.assignments[self._title]
+        # Otherwise the correct answers would wait for the absent students.
+        await close_assignment(instructor, assignment=assignment)
+        await QuizScorer(instructor, assignment).score()
         await release(self._classroom, self._title)

@@ -17,6 +17,7 @@ from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.tasks import TaskScope
 
 QUARANTINE_POLL_MS = 60_000
+HELD_ANSWERS_POLL_MS = 120_000
 
 
 class BackgroundJobs(QObject):
@@ -33,6 +34,7 @@ class BackgroundJobs(QObject):
         self._lost_submissions = LostSubmissionMonitor(context.session)
         self._timers = (
             self._repeat(self._restore_quarantined_saves, QUARANTINE_POLL_MS),
+            self._repeat(self._send_held_answers, HELD_ANSWERS_POLL_MS),
             self._repeat(self.report_signed_in, signed_in.REPORT_INTERVAL_MS),
         )
         QTimer.singleShot(0, self, self.report_signed_in)  # once the first page is open
@@ -85,6 +87,14 @@ class BackgroundJobs(QObject):
     def _restore_quarantined_saves(self) -> None:
         if not (self._session.locked or self._tasks.is_running("quarantine")):
             self._tasks.start(self._context.rewrapper.run_if_saves_arrived(), key="quarantine")
+
+    def _send_held_answers(self) -> None:
+        if self._session.person.role is Role.STUDENT or not self._is_present():
+            return
+        from lms_desktop.client.grading.quizzes.held_answers import send_held_answers  # not needed at sign-in
+
+        if not self._tasks.is_running("held_answers"):
+            self._tasks.start(send_held_answers(self._session), key="held_answers", on_error=_is_expected)
 
     async def _clean_scheduled_files(self) -> None:
         async for warning in clean_scheduled_files(self._session):

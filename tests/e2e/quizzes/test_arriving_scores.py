@@ -3,20 +3,29 @@
 import asyncio
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
+from lms_desktop.client.audit.erasure import erase, find_personal_content
+from lms_desktop.client.courses import copy
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.extensions import close_assignment, grant_extension
+from lms_desktop.client.courses.years import finish_year, load_years
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.held_answers import send_held_answers
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer, SharedScoringState
 from lms_desktop.client.grading.release.automatic_release import release_arrived_scores, set_automatic_release
 from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.proctoring import withdraw_question
+from lms_desktop.client.quizzes.release_state import load_release_state
 from lms_desktop.client.records import load_records
+from lms_desktop.protocol.local import CatchUp
+from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.grading.grades import list_released_grade_history
-from lms_desktop.school.quizzes.quiz_records import QuizReview
+from lms_desktop.school.quizzes.quiz_records import QuizReleaseState, QuizReview
 from tests.e2e.lab import DAY_MS, sign_in
 from tests.support.async_tests import async_test
-from tests.support.people.staff import add_co_teacher
+from tests.support.grades.terms import define_terms
+from tests.support.people.newcomers import enrol_newcomer
+from tests.support.people.staff import add_assistant, add_co_teacher, save_group
 from tests.support.polling import eventually
 from tests.support.quizzes.exams import open_exam, take
 from tests.support.quizzes.quiz_items import sample_quiz
@@ -130,3 +139,92 @@ async def test_ungraded_and_changed_scores_wait_and_two_teachers_release_once(cl
     rows = (await load_grading_list(staff, assignment=quiz.assignment)).rows
     (row,) = (row for row in rows if row.has_submitted)
     assert (row.released_grade.points, row.saved_grade.points) == (100, 300)
+
+
+@async_test
+async def test_an_assistant_whose_group_has_finished_does_not_release_the_key(classroom):
+    staff = classroom.instructor
+    first, other_group = classroom.students
+    assistant = await add_assistant(classroom)
+    await save_group(classroom, staff, [first], [assistant])
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    await take(first, quiz, "Porto")
+    await assistant.link.call(CatchUp())
+    await run_page(assistant, quiz)
+    await release_grades(assistant, preview=await preview_release(assistant, assignment=quiz.assignment))
+    await wait_for_result(first, quiz, b"Porto")
+    assert b"Lisbon" not in await decryptable(first, quiz)
+
+    await take(other_group, quiz, "Faro")
+    await run_page(staff, quiz)
+    await wait_for_result(first, quiz, b"Lisbon")
+
+
+@async_test
+async def test_scores_with_the_key_wait_for_a_person_while_a_reopened_quiz_runs(classroom):
+    staff = classroom.instructor
+    first, absent = classroom.students
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    await set_automatic_release(staff, quiz, is_on=True)
+    await take(first, quiz, "Porto")
+    await close_assignment(staff, assignment=quiz.assignment)
+    await run_page(staff, quiz)
+    await wait_for_result(first, quiz, b"Lisbon")
+
+    await close_assignment(staff, assignment=quiz.assignment, closed=False)
+    await enrol_newcomer(classroom.admin, classroom.course)
+    await take(absent, quiz, "Faro")
+    await run_page(staff, quiz)
+    assert await count_releases(staff, absent, quiz) == 0
+    assert (await preview_release(staff, assignment=quiz.assignment)).shows_answers_early
+
+
+@async_test
+async def test_no_quiz_score_outlives_the_lock(classroom):
+    staff = classroom.instructor
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    await take(classroom.students[0], quiz, "Porto")
+    await run_page(staff, quiz)
+    checks = staff.feature_state(SharedScoringState).checks
+    assert checks
+    staff.lock()
+    assert not checks
+
+
+@async_test
+async def test_the_key_follows_the_closing_without_the_quizs_page(classroom):
+    staff = classroom.instructor
+    first = classroom.students[0]
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    await set_automatic_release(staff, quiz, is_on=True)
+    await take(first, quiz, "Porto")
+    await run_page(staff, quiz)
+    await send_held_answers(staff)
+    await wait_for_result(first, quiz, b"Porto")
+    assert b"Lisbon" not in await decryptable(first, quiz)
+
+    await close_assignment(staff, assignment=quiz.assignment)
+    await send_held_answers(staff)
+    await wait_for_result(first, quiz, b"Lisbon")
+
+
+@async_test
+async def test_the_release_state_survives_an_erasure_and_the_years_end_but_is_not_copied(classroom):
+    await define_terms(classroom.admin)
+    staff = classroom.instructor
+    student = classroom.students[0]
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    await set_automatic_release(staff, quiz, is_on=True)
+    await take(student, quiz, "Porto")
+    await run_page(staff, quiz)
+
+    content = await find_personal_content(classroom.admin, person=student.person.number)
+    await erase(classroom.admin, entries=content.own, reason="Request", person=student.person.number)
+    plan = await copy.preview_copy(staff, course=classroom.course, days=0)
+    new, failures = await copy.copy_course(staff, plan=plan, content=Course("Next year", "N", ""))
+    assert not failures
+    assert await load_records(staff, QuizReleaseState, course=new) == []
+    (year,) = await load_years(classroom.admin)
+    await finish_year(classroom.admin, year.id)
+    await send_held_answers(staff)
+    assert await load_release_state(staff, quiz) == QuizReleaseState(is_automatic=True, answers="held")

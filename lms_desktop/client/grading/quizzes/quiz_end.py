@@ -49,6 +49,8 @@ async def update_answer_hold(
     is_open = await can_still_be_taken(session, grading_list)
     is_released = any(row.released and row.has_submitted for row in grading_list.rows)
     state = await load_release_state(session, quiz)
+    if not grading_list.course.is_staff and state.answers == "never held":
+        is_open = True  # An assistant's group may have finished before another has begun.
     if state.holds_answers and sees_everyone and not is_open:
         state = replace(state, answers="shown")
     elif not state.holds_answers and is_open and not is_released:

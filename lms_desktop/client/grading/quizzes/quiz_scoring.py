@@ -432,6 +432,13 @@ class SharedScoringState:
     def __init__(self) -> None:
         self.locks: defaultdict[int, asyncio.Lock] = defaultdict(asyncio.Lock)
         self.checks: dict[tuple[int, int], ScoreCheck] = {}
+        self._is_watching = False
+
+    def clear_on_lock(self, session: Session) -> None:
+        """Make locking forget `checks`, which hold decrypted scores."""
+        if not self._is_watching:
+            self._is_watching = True
+            session.on_lock(self.checks.clear)
 
 
 class QuizScorer:
@@ -455,6 +462,7 @@ class QuizScorer:
         self._scripts = ScriptAnswerStore(session)
         self._load_lock = asyncio.Lock()
         shared = session.feature_state(SharedScoringState)
+        shared.clear_on_lock(session)
         self._score_lock = shared.locks[assignment]
         self._score_checks = shared.checks
 

@@ -22,7 +22,8 @@ async def release_arrived_scores(session: Session, results: QuizResults) -> None
     """Release the first score of each new attempt. Call it with fresh results, after `QuizScorer.score`.
 
     Whatever a person should look at first is left for **Release**: a changed grade, a conflict, an answer to
-    grade, and an attempt that is late, unreadable or has several versions.
+    grade, an attempt that is late, unreadable or has several versions, and results that would show the
+    correct answers while the quiz can still be taken.
     """
     if not results.release.is_automatic:
         return
@@ -30,6 +31,8 @@ async def release_arrived_scores(session: Session, results: QuizResults) -> None
     if not arrived:
         return
     preview = await preview_release(session, assignment=results.quiz.assignment)
+    if preview.shows_answers_early:
+        return
     ready = {
         line.row.student
         for line in preview.lines
