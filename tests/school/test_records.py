@@ -379,9 +379,10 @@ def test_only_these_staff_records_may_be_replaced_without_a_notice() -> None:
     merged = {"AnnotationBatch", "BankBatch", "LessonChange"}
     needs_quorum = {"LostPage", "ReportCard", "Script", "StoredScan", "TermCorrection", "TermReport"}
     markers = {"ConflictClosed", "LoweredHand", "OfferClosed", "SubjectWithoutReports"}
+    live = {"LessonPoll", "PollNotes", "ShownItem"}  # The room sees the latest step at once.
     derived = {
         *("CopyLinks", "ExamKey", "ImportHistory", "IssuedGrade", "PrintRun", "QuizReview", "RestoredKeys"),
         *("QuizReleaseState", "RevealedQuestions", "TeamAnnotations", "TeamWork"),
         *("TransferMapping", "TransferOffer"),
     }
-    assert unreported == merged | needs_quorum | markers | derived
+    assert unreported == merged | needs_quorum | markers | live | derived
