@@ -117,7 +117,7 @@ async def test_closing_does_not_show_the_key_while_a_student_is_working(classroo
 
 
 @async_test
-async def test_ungraded_and_changed_scores_wait_and_two_teachers_release_once(classroom):
+async def test_an_attempt_that_a_person_marks_waits_for_release(classroom):
     staff = classroom.instructor
     student = classroom.students[0]
     await add_co_teacher(classroom)
@@ -130,6 +130,21 @@ async def test_ungraded_and_changed_scores_wait_and_two_teachers_release_once(cl
     scorer = QuizScorer(staff, quiz.assignment)
     attempt = (await scorer.load()).counted(student.person.number)
     await scorer.save_mark(attempt, attempt.responses[1].response, ResponseMark(100))
+    await run_page(classroom.admin, quiz)  # The mark may be the autosaved "1" of "10".
+    assert await count_releases(staff, student, quiz) == 0
+
+
+@async_test
+async def test_changed_scores_wait_and_two_teachers_release_once(classroom):
+    staff = classroom.instructor
+    student = classroom.students[0]
+    await add_co_teacher(classroom)
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    await set_automatic_release(staff, quiz, is_on=True)
+    await take(student, quiz, "Porto")
+    scorer = QuizScorer(staff, quiz.assignment)
+    attempt = (await scorer.load()).counted(student.person.number)
+    await scorer.score()
     await asyncio.gather(run_page(staff, quiz), run_page(classroom.admin, quiz))
     await run_page(staff, quiz)
     assert await count_releases(staff, student, quiz) == 1
@@ -138,7 +153,7 @@ async def test_ungraded_and_changed_scores_wait_and_two_teachers_release_once(cl
     await run_page(staff, quiz)
     rows = (await load_grading_list(staff, assignment=quiz.assignment)).rows
     (row,) = (row for row in rows if row.has_submitted)
-    assert (row.released_grade.points, row.saved_grade.points) == (100, 300)
+    assert (row.released_grade.points, row.saved_grade.points) == (0, 200)
 
 
 @async_test

@@ -23,11 +23,14 @@ async def release_arrived_scores(session: Session, results: QuizResults) -> None
 
     Whatever a person should look at first is left for **Release**: a changed grade, a conflict, an answer to
     grade, an attempt that is late, unreadable or has several versions, and results that would show the
-    correct answers while the quiz can still be taken.
+    correct answers while the quiz can still be taken. So is an attempt that a grader has marked, because
+    marks are saved while they are being typed.
     """
     if not results.release.is_automatic:
         return
-    arrived = {row.student: row.grade for row in results.active_rows if _has_arrived(results, row)}
+    marked = {student for student, _item, _slot in results.marks}
+    rows = [row for row in results.active_rows if row.student not in marked]
+    arrived = {row.student: row.grade for row in rows if _has_arrived(results, row)}
     if not arrived:
         return
     preview = await preview_release(session, assignment=results.quiz.assignment)
