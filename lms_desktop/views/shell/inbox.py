@@ -241,9 +241,14 @@ class DesktopNotifier(QObject):
         self._known: set[Hashable] | None = None
         self._tray: QSystemTrayIcon | None = None
 
-    def update_items(self, items: tuple[InboxItem, ...]) -> None:
-        """Notify the user of items added since the last call, if the window is in the background."""
+    def update_items(self, items: tuple[InboxItem, ...], *, is_projecting: bool = False) -> None:
+        """Notify the user of items added since the last call, if the window is in the background.
+
+        While the screen is projected, only calls for help are announced. The rest wait for a later call.
+        """
         known = self._known
+        if is_projecting and known is not None:
+            items = tuple(item for item in items if item.key in known or item.kind is InboxKind.CALL_FOR_HELP)
         self._known = {item.key for item in items}
         if known is None:
             return

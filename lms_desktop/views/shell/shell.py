@@ -508,8 +508,7 @@ class Shell(QWidget):
         self._show_inbox()
         if all(item.kind is not inbox_api.InboxKind.CALL_FOR_HELP for item in self.inbox):
             self.messages.resolved.emit(inbox_api.InboxKind.CALL_FOR_HELP.value)
-        if not self.is_projecting:
-            self._notifier.update_items(self.inbox)
+        self._notifier.update_items(self.inbox, is_projecting=self.is_projecting)
         return self.inbox
 
     def _announce_call(self, call: inbox_api.InboxItem) -> None:

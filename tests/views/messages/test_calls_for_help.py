@@ -13,7 +13,7 @@ from tests.views.navigation import go
 ALERT = "You have an urgent message"
 
 
-def test_a_call_waits_for_the_projector_and_stays_until_the_reply(open_app):
+def test_a_call_is_announced_without_a_name_while_projecting_and_stays_until_the_reply(open_app):
     omar = open_app("A").sign_in("omar")
     mia = open_app("B").sign_in("mia")
     shell = omar.window.shell
@@ -23,9 +23,8 @@ def test_a_call_waits_for_the_projector_and_stays_until_the_reply(open_app):
     mia.press("ask.help.tell")
     mia.press("tell_instructor.ok")
     omar.wait_until(lambda: any(item.kind is InboxKind.CALL_FOR_HELP for item in shell.inbox))
-    shown = omar.visible_text()
-    assert ALERT not in shown
-    assert "asked for help" not in shown
+    omar.wait_for_text(ALERT)
+    assert "Mia" not in omar.visible_text()
 
     omar.window.toggle_projector()
     omar.wait_for_text(ALERT)
