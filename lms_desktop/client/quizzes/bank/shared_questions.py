@@ -98,7 +98,7 @@ class SharedQuestions:
             text = _("“{title}” is not available on this computer, so its questions were not compared.")
             return text.format(title=self.other.title)
         if self.other.is_from_lessons:
-            text = _("The class has already seen, in a lesson, the answers to:")
+            text = _("A lesson has already revealed the answers to:")
         elif self.other.is_revealed:
             text = _("The practice quiz “{title}” has already revealed the answers to:")
         elif self.other.is_practice:
