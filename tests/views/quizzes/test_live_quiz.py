@@ -89,6 +89,16 @@ def test_a_class_fits_the_tab_of_a_small_screen(count):
     assert (area.width() // tile.width()) * (area.height() // tile.height()) >= count
 
 
+def test_every_column_of_tiles_is_used_at_any_width(omar):
+    publish(omar, sample_quiz("short_answer"))
+    tiles = omar.find("monitor.tiles")
+    line = tiles.fontMetrics().height()
+    for width in range(42 * line, 42 * line + 6):  # room for the three students side by side
+        tiles.setFixedWidth(width)
+        tiles.doItemsLayout()
+        assert len({tiles.visualRect(tiles.model().index(row, 0)).top() for row in range(3)}) == 1
+
+
 def test_the_score_reaches_the_waiting_student_and_the_answers_follow_the_end(omar, open_app):
     quiz = publish(omar, sample_quiz("short_answer"))
     omar.press("monitor.automatic")

@@ -92,8 +92,10 @@ class AnswerTiles(QListView):
 
     def redraw(self) -> None:
         """Fit the tiles to the number of students, and paint them again."""
-        # Qt leaves room for a scroll bar when it wraps, whether or not there is one.
-        area = self.maximumViewportSize() - QSize(self.verticalScrollBar().sizeHint().width() + GAP, GAP)
+        # Qt leaves room for a scroll bar when it wraps, whether or not there is one. That room is wider
+        # than our scroll bar, and one pixel too few costs a whole column.
+        scroll_bar = self.verticalScrollBar().sizeHint().width() + PADDING + GAP
+        area = self.maximumViewportSize() - QSize(scroll_bar, GAP)
         size = fit_tiles(self._table.rows.rowCount(), area, self.fontMetrics().height())
         if size != self.gridSize():
             self.setGridSize(size)
