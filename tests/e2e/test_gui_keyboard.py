@@ -23,10 +23,24 @@ def test_first_week_tasks_work_by_keyboard_only(tmp_path: Path) -> None:
     assert rows == [title for title, _ in TASKS]
 
 
-@pytest.mark.skipif(bool(missing_tools()) or not shutil.which("orca"), reason="needs Xvfb, xdotool and Orca")
-def test_blind_student_reads_a_week_takes_a_timed_quiz_and_hears_the_grade(tmp_path: Path) -> None:
+needs_orca = pytest.mark.skipif(
+    bool(missing_tools()) or not shutil.which("orca"), reason="needs Xvfb, xdotool and Orca"
+)
+
+
+def listen_to(module: str, folder: Path) -> str:
     # A private bus and settings keep Orca away from the developer's desktop.
-    wrapper = ("env", f"XDG_RUNTIME_DIR={tmp_path}", "GSETTINGS_BACKEND=memory", "dbus-run-session")
-    speech = run_gui_scenario("tests.e2e.gui.screen_reader", tmp_path, timeout_s=TIMEOUT_S, wrapper=wrapper)
+    wrapper = ("env", f"XDG_RUNTIME_DIR={folder}", "GSETTINGS_BACKEND=memory", "dbus-run-session")
+    return run_gui_scenario(module, folder, timeout_s=TIMEOUT_S, wrapper=wrapper)
+
+
+@needs_orca
+def test_blind_teacher_asks_the_room_and_blind_student_answers_and_programs(tmp_path: Path) -> None:
+    assert "3 of 3 tests passed" in listen_to("tests.e2e.gui.screen_reader_lesson", tmp_path)
+
+
+@needs_orca
+def test_blind_student_reads_a_week_takes_a_timed_quiz_and_hears_the_grade(tmp_path: Path) -> None:
+    speech = listen_to("tests.e2e.gui.screen_reader", tmp_path)
     assert "Your answers have been received" in speech
     assert not re.search(r"[$\\]", speech)

@@ -3,6 +3,8 @@
 from collections.abc import Awaitable, Callable
 from functools import partial
 
+from PySide6.QtCore import Qt
+from PySide6.QtGui import QKeyEvent
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.items import option_letter
@@ -127,6 +129,14 @@ class AskDialog(Dialog):
         self._option_rows.setVisible(is_choice)
         self._correct_field.setVisible(is_choice and not self._is_projected)
         self._answer_field.setVisible(not is_choice and not self._is_projected)
+
+    def keyPressEvent(self, event: QKeyEvent) -> None:
+        """Enter in a typed question's last field goes to its button, past the whole bank."""
+        is_enter = event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter)
+        if is_enter and self.focusWidget() in (self._answer, self._options[-1]):
+            self.submit_button.setFocus(Qt.FocusReason.TabFocusReason)
+        else:
+            super().keyPressEvent(event)
 
     def _build_bank(self) -> QWidget:
         self._search = line_edit("ask_room.search", _("Search the question bank"), "", 200)

@@ -110,6 +110,7 @@ class LiveLessonPage(Page):
         self.screen_view = LessonScreen(context, self.feed, "live.screen")
         self.panel = PollPanel(self, self.feed)
         self._poll_buttons = PollButtons(self.session, self.feed, self._act)
+        self._poll_buttons.focus_released.connect(self._focus_results)
         self._waiting = Banner()
         middle = hbox(self.tiles, self.screen_view, self.panel, gap=4)
         for index in (0, 1):
@@ -421,6 +422,12 @@ class LiveLessonPage(Page):
             "They get it if those are back within five minutes. Answers and raised hands still arrive."
         )
         self._waiting.set_message(waiting if self._is_waiting else "", "warning")
+
+    def _focus_results(self) -> None:
+        if self._is_projecting:
+            self._ask.setFocus()
+        else:
+            self.panel.focus_results()
 
     # Actions
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from PySide6.QtCore import QSignalBlocker, Qt
+from PySide6.QtCore import QSignalBlocker, Qt, Signal
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.items import option_letter
@@ -25,7 +25,13 @@ LessonAction = Callable[[], Coroutine[Any, Any, WriteResult]]
 
 
 class PollButtons(QWidget):
-    """Reveal, Ask again and Close. They keep their places, so that a double click cannot hit the next."""
+    """Reveal, Ask again and Close. They keep their places, so that a double click cannot hit the next.
+
+    Emits `focus_released` before it disables the button that has the focus. Qt would pass the focus to the
+    next button, where a second key press would take the lesson a step further.
+    """
+
+    focus_released = Signal()
 
     def __init__(self, session: Session, feed: LessonFeed, act: Callable[[LessonAction], None]) -> None:
         super().__init__()
@@ -58,10 +64,15 @@ class PollButtons(QWidget):
         """Enable what applies. Nothing does while an earlier action `is_waiting` for a quorum."""
         counter = self._feed.counter
         if counter is not None:
-            self._reveal.setEnabled(counter.poll.is_open and not is_waiting)
+            self._enable(self._reveal, counter.poll.is_open and not is_waiting)
             # A round without answers is not worth repeating, which also makes a double click harmless.
-            self._again.setEnabled(bool(counter.responses) and not is_waiting)
-            self._close.setEnabled(not is_waiting)
+            self._enable(self._again, bool(counter.responses) and not is_waiting)
+            self._enable(self._close, not is_waiting)
+
+    def _enable(self, control: QWidget, is_enabled: bool) -> None:
+        if not is_enabled and self.window().focusWidget() is control:
+            self.focus_released.emit()
+        control.setEnabled(is_enabled)
 
 
 class PollPanel(Card):
@@ -99,7 +110,9 @@ class PollPanel(Card):
         result = counter.result
         answered = result.totals.answered
         self._count.setText(describe_count(answered, counter.class_size))
-        self._state.setText(_("Revealed") if poll.is_revealed else _("Taking answers"))
+        state = _("Revealed") if poll.is_revealed else _("Taking answers")
+        is_new_state = state != self._state.text()
+        self._state.setText(state)
         restyle(self._state, tone="success" if poll.is_revealed else "accent")
         totals = answered, result.before.totals.answered if result.before else 0
         bars = result.bars()
@@ -118,9 +131,15 @@ class PollPanel(Card):
         counts = (f"{bar.letter or bar.typed or bar.text}: {bar.count}" for bar in bars)
         self._scroll.setAccessibleName(", ".join((self._count.text(), *counts)))
         is_complete = answered >= counter.class_size
-        if is_complete and not self._is_complete:
+        if is_new_state:
+            announce(self, f"{state}. {self._scroll.accessibleName()}")
+        elif is_complete and not self._is_complete:
             announce(self, self._count.text())
         self._is_complete = is_complete
+
+    def focus_results(self) -> None:
+        """Move the focus to the chart, where no key changes the lesson."""
+        self._scroll.setFocus()
 
     def _show_correct(self, counter: PollCounter) -> None:
         options = range(len(counter.poll.options))

@@ -275,8 +275,9 @@ class LessonBar(QFrame):
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """While the focus is in the bar, an option's letter or number chooses it."""
-        for position in range(len(self._options)):
+        for position, (option, _letter) in enumerate(self._options):
             if event.text().upper() in (option_letter(position), str(position + 1)):
+                option.setFocus(Qt.FocusReason.TabFocusReason)  # A screen reader then says what was chosen.
                 self._choose(position)
                 return
         super().keyPressEvent(event)

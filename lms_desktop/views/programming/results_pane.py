@@ -107,10 +107,14 @@ class ResultsPane(QWidget):
         outcome = await self._console.run(self._files, self._script, self.suite)
         self._finish()
         output = self._console.output
-        announce(self, "\n".join((self._status.text(), *output.toPlainText().splitlines()[-3:])))
+        spoken = output.toPlainText().splitlines()[-3:]
         self._ask.setVisible(outcome is RunOutcome.ERROR)
         if outcome is not RunOutcome.OK and output.frames:
-            self.line_chosen.emit(*output.frames[-1])
+            name, line = output.frames[-1]
+            self.line_chosen.emit(name, line)
+            # Above its last line, a traceback has only code and a row of carets.
+            spoken = [_("Line {number}").format(number=line), *spoken[-1:]]
+        announce(self, f"{self._status.text()} {', '.join(spoken)}")
 
     async def _test(self) -> None:
         await self._read("")

@@ -73,6 +73,7 @@ def test_two_clicks_ask_one_click_answers_and_the_projector_waits_for_reveal(ope
     mia.wait_for_text("asks again")
     mia.press_keys("F8")
     mia.press_keys("C")
+    assert mia.window.focusWidget() is mia.find("lesson_bar.option.2")
     omar.window.toggle_projector()
     omar.wait_until(
         lambda: [(bar.count, bar.before) for bar in omar.page.panel.chart.bars][1:3] == [(0, 1), (1, 0)]
@@ -80,6 +81,32 @@ def test_two_clicks_ask_one_click_answers_and_the_projector_waits_for_reveal(ope
     omar.press("live.history")
     history = omar.dialog("poll_history").table.rows
     omar.wait_until(lambda: [result.totals.correct for result in history.rows] == [0, 1])
+
+
+def test_enter_leads_from_a_typed_question_to_its_button(open_app):
+    omar = open_app("A").sign_in("omar")
+    open_lesson(omar)
+    omar.press("live.ask")
+    dialog = omar.dialog("ask_room")
+    omar.type("ask_room.text", "What is 6 x 7?")
+    for kind, last in (("A choice", "ask_room.option.3"), ("A number", "ask_room.answer")):
+        omar.find("ask_room.kind").setCurrentText(kind)
+        omar.type(last, "42")
+        QTest.keyClick(omar.find(last), Qt.Key.Key_Return)
+        assert dialog.focusWidget() is dialog.submit_button
+
+
+def test_a_second_key_press_does_not_take_the_lesson_a_step_further(open_app):
+    omar = open_app("A").sign_in("omar")
+    omar.run(teaching.ask(omar.window.session, open_lesson(omar), choice_question()))
+    omar.run(answer_poll(omar.run(open_session(omar.school, "mia")), 0))
+    again = omar.find("live.again")
+    for step in (omar.find("live.reveal"), again):
+        omar.wait_until(lambda: again.isEnabled() and not omar.page.tasks.is_running("act"))
+        step.setFocus()
+        omar.press_keys("Space")
+        omar.wait_until(lambda step=step: not step.isEnabled())
+        assert omar.window.focusWidget() is omar.find("live.results")
 
 
 def test_the_bar_follows_a_student_but_never_into_an_exam(open_app):
