@@ -110,7 +110,7 @@ class TaskScope:
 
     def is_running(self, key: str) -> bool:
         """Return whether a task with this key is unfinished."""
-        return key in self._running.values()
+        return any(other == key and not task.done() for task, other in self._running.items())
 
     async def wait_for(self, *keys: str) -> None:
         """Wait until no task with one of these keys is running."""

@@ -15,7 +15,7 @@ from lms_desktop.school.deadlines import DAY, MINUTE, end_of_minute
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.shell import event_loop as app_loop
 from lms_desktop.views.widgets.notifications import Notifier
-from lms_desktop.views.widgets.tasks import DeadlineTimer
+from lms_desktop.views.widgets.tasks import DeadlineTimer, TaskScope
 from tests.views.runner import Runner, running_loop
 
 CENTURY_S = 100 * 366 * 86_400.0
@@ -68,6 +68,23 @@ def test_tasks_that_wake_during_a_native_dialog_resume_in_order(run: Runner) -> 
 
     run(main())
     assert order == ["closed", "first", "second"]
+
+
+def test_a_task_stops_counting_as_running_with_its_last_step(run: Runner) -> None:
+    """Otherwise a request that comes just afterwards is left for a task that has already ended."""
+
+    async def main() -> bool:
+        tasks = TaskScope(Notifier())
+        ended = asyncio.Event()
+
+        async def work() -> None:
+            ended.set()
+
+        tasks.start(work(), key="work")
+        await ended.wait()
+        return tasks.is_running("work")
+
+    assert run(main()) is False
 
 
 def test_wall_clock_timer_fires_after_clock_jump(themed_app: Any, qtbot: Any, run: Runner) -> None:
