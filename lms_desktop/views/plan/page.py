@@ -104,8 +104,8 @@ class PlanPage(Page):
         self._moves: list[_Move] = []  # shown, but perhaps not sent yet
         steps: dict[str, Callable[[], None]] = {
             "import": self._import_course,
-            "material": lambda: self._add(ItemKind.FILE, Placement()),
-            "assignment": lambda: self._add(ItemKind.ASSIGNMENT, Placement()),
+            "material": lambda: self._add_from_checklist(ItemKind.FILE),
+            "assignment": lambda: self._add_from_checklist(ItemKind.ASSIGNMENT),
             "enrol": lambda: EnrolDialog(self, context, self._course, self.refresh).open(),
         }
         self._progress = ProgressCard(self._continue)
@@ -352,6 +352,10 @@ class PlanPage(Page):
 
     def _edit(self, plan_id: int) -> None:
         self.tasks.start(self._actions.edit(self._item(plan_id)), key="edit")
+
+    def _add_from_checklist(self, kind: ItemKind) -> None:
+        """Unlike `_add`, leave the focus to the checklist's next step."""
+        self._actions.add(kind, self.plan.default_placement(now_ms()))
 
     def _add(self, kind: ItemKind, place: Placement) -> None:
         if place.is_at_end and kind is not ItemKind.SECTION:
