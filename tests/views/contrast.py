@@ -9,7 +9,7 @@ COLOUR_PAIRS: tuple[tuple[str, str], ...] = (
     *(("accent", bg) for bg in ("window", "surface", "sidebar", "hover", "accent_soft")),
     ("text", "accent_soft"), ("muted", "accent_soft"), ("on_accent", "accent"), ("on_accent", "accent_hover"),
     *((tone, bg) for tone in TONES for bg in ("surface", "window", f"{tone}_soft")),
-    *(("text", f"{tone}_soft") for tone in TONES), ("on_danger", "danger"),
+    *(("text", f"{tone}_soft") for tone in TONES), ("on_danger", "danger"), ("surface", "success"),
 )  # fmt: skip
 
 

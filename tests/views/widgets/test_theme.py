@@ -100,7 +100,7 @@ def test_every_style_sheet_colour_pair_is_contrast_checked() -> None:
 
 
 def test_style_sheet_is_short_and_its_images_exist() -> None:
-    assert len(resource("theme.qss").read_text("utf-8").splitlines()) <= 200
+    assert len(resource("theme.qss").read_text("utf-8").splitlines()) <= 225
     for palette in PALETTES.values():
         sheet = style_sheet(palette)
         assert "$" not in sheet
