@@ -56,7 +56,7 @@ async def load_own_gradebooks(session: Session, work: OwnWork) -> list[Gradebook
                 row for row in records if row.course == course_id and row.type in MANUAL_GRADE_TYPES
             ],
         )
-        loader = GradebookLoader(session, book, work.accommodations, (), complete=False)
+        loader = GradebookLoader(session, book, work.accommodations, (), complete=False, opened_at=now)
         line = await loader.line_from_rows(book.lines[0], rows, issued.get(course_id, []), now)
         loaded.append(replace(book, lines=(line,)))
     return loaded
