@@ -78,7 +78,6 @@ def test_a_corrected_key_reaches_scheduled_and_published_quizzes(omar, bank, sch
     omar.type("item_dialog.answers.1.text", "HOH")
     omar.press("item_dialog.ok")
 
-    omar.dialog("quiz_updates").grab().save("/tmp/scratch-feedback/upd.png")
     omar.press("quiz_updates.ok")
     omar.press("grade_changes.ok")
     omar.wait_until_closed("quiz_updates")
@@ -95,7 +94,6 @@ def test_a_published_quiz_keeps_the_wording_that_was_asked(omar, bank, run):
     omar.press("item_dialog.ok")
 
     omar.wait_for_text("“Check” is published, so it keeps the question as it was asked")
-    omar.dialog("quiz_updates").grab().save("/tmp/scratch-feedback/upd2.png")
     omar.press("quiz_updates.ok")
     omar.wait_until_closed("quiz_updates")
 
