@@ -57,7 +57,7 @@ class QuizResultTabs:
         self.counts = label("", "muted", wrap=True)
         self._automatic = check_box("monitor.automatic", _("Release scores as they arrive"))
         self._automatic.setToolTip(
-            _("While this page is open, each student gets their score as soon as it is fully marked.")
+            _("While this page is open, each student gets their score unless you mark it by hand.")
         )
         self._automatic.clicked.connect(
             lambda is_on: self.tasks.start(self._set_automatic(is_on), key="automatic")
