@@ -263,6 +263,8 @@ def test_class_continues_without_the_leader_and_waits_without_a_majority(
     assert (
         picture.lab.health.sentence == f"Running without {first.name}. One more failure would stop syncing."
     )
+    assert find(omar, "demo.next").text() == "Next: Read the grade"
+    assert "Power off" not in omar.bar.text()
     step_button.click()
     run.until(lambda: answered() == classmates)
     press(run, omar, "live.reveal")

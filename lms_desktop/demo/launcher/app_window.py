@@ -17,7 +17,7 @@ from PySide6.QtWidgets import QBoxLayout, QWidget
 from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.session import Session
-from lms_desktop.demo.launcher.tour import NEXT_STEPS, WindowStep
+from lms_desktop.demo.launcher.tour import NEXT_STEPS, POWER_OFF, REVEAL, ROOM, TourStep, WindowStep
 from lms_desktop.demo.launcher.tour_panel import TourPanel
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import DemoPerson
@@ -58,6 +58,7 @@ class DemoAppWindow(AppWindow):
         self.person = person
         self.step: WindowStep | None = None
         self.checked_index = 0
+        self._next_step: TourStep | None = None
         self._sign_in_button = button(
             _("Sign in as {name}").format(name=escape_mnemonics(person.name)),
             "demo.sign_in",
@@ -136,31 +137,36 @@ class DemoAppWindow(AppWindow):
             progress: What is still being set up, or "". It is shown until a step starts.
             tips: What to say before the hint of a step.
         """
-        text, tone = self._describe_step(tour, progress, tips)
+        step = self.step
+        if step is ROOM and tour.done >= {ROOM, POWER_OFF}:  # The power cut happens in the launcher's window.
+            step = REVEAL
+        text, tone = self._describe_step(step, tour, progress, tips)
         if text != self.bar.text():
             self.bar.set_message(text, tone)
             announce(self.bar, text)
         is_idle = self.unlocked_session is None and not self.tasks.is_running("attempt")
         self._sign_in_button.setVisible(is_idle)
-        following = None if self.step is None else NEXT_STEPS.get(self.step)
-        self._next_button.setVisible(following is not None)
-        if following is not None:
-            relabel(self._next_button, _("Next: {step}").format(step=_(following.title)))
+        self._next_step = None if step is None else NEXT_STEPS.get(step)
+        if self._next_step is POWER_OFF and POWER_OFF in tour.done:
+            self._next_step = REVEAL
+        self._next_button.setVisible(self._next_step is not None)
+        if self._next_step is not None:
+            relabel(self._next_button, _("Next: {step}").format(step=_(self._next_step.title)))
 
     def _on_next(self) -> None:
-        if self.step is not None:
-            self.step_requested.emit(NEXT_STEPS[self.step])
+        if self._next_step is not None:
+            self.step_requested.emit(self._next_step)
 
     def _describe_step(
-        self, tour: TourPanel, progress: str, tips: Mapping[WindowStep, str]
+        self, step: WindowStep | None, tour: TourPanel, progress: str, tips: Mapping[WindowStep, str]
     ) -> tuple[str, str]:
-        if self.step is None:
+        if step is None:
             text = _("This is the real app, on demo computer {name}. Try anything.")
             return progress or text.format(name=self.node.name), "accent"
-        if self.step not in tour.done:
-            tip = tips.get(self.step, "")
-            return f"{tip} {_(self.step.hint)}".strip(), "accent"
-        return _("Done. {result}").format(result=_(self.step.result)), "success"
+        if step not in tour.done:
+            tip = tips.get(step, "")
+            return f"{tip} {_(step.hint)}".strip(), "accent"
+        return _("Done. {result}").format(result=_(step.result)), "success"
 
     def closeEvent(self, event: QCloseEvent) -> None:
         super().closeEvent(event)
