@@ -34,7 +34,7 @@ def describe_problems(workspace: Workspace, *, lists_waiting: bool = False) -> s
         f"{name}: {error.message} {error.hint}".strip() for name, error in workspace.buffers.errors.items()
     ]
     lines += dict.fromkeys([workspace.warning, workspace.error])
-    if unsynced := workspace.unsynced if lists_waiting else workspace.listing.problems:
+    if unsynced := workspace.unsynced if lists_waiting else _list_blocked(workspace):
         lines.append(_("Not synced: {names}.").format(names=summarize_names(list(unsynced))))
     if workspace.archive_notice:
         lines.append(workspace.archive_notice)
@@ -48,3 +48,13 @@ def describe_problems(workspace: Workspace, *, lists_waiting: bool = False) -> s
             text = _("{name} is now saved as UTF-8, because {encoding} lacks a character that you typed.")
             lines.append(text.format(name=name, encoding=buffer.lost_encoding))
     return "\n".join(filter(None, lines))
+
+
+def _list_blocked(workspace: Workspace) -> list[str]:
+    """Return the files that cannot be synced.
+
+    An upload fails if the student types on meanwhile. That file was readable, and merely waits for the next.
+    """
+    listing = workspace.listing
+    typed = listing.files.keys() & workspace.buffers.by_name.keys()
+    return [name for name in listing.problems if name not in typed]
