@@ -368,11 +368,10 @@ class LiveLessonPage(Page):
             students = [
                 tile.student for tile in tiles if tile.student in state.activity and tile.student in rows
             ]
-            text = _("{started} started  ·  {submitted} submitted").format(
-                started=sum(state.activity[student].presence.has_started for student in students),
-                submitted=sum(rows[student].current_submission is not None for student in students),
-            )
-            parts.append(text)
+            submitted = {student for student in students if rows[student].current_submission is not None}
+            working = {student for student in students if state.activity[student].presence.has_started}
+            text = _("{started} started  ·  {submitted} submitted")
+            parts.append(text.format(started=len(working | submitted), submitted=len(submitted)))
         self._summary.setText("  ·  ".join(parts))
 
     def _show_queue(self) -> None:

@@ -21,6 +21,7 @@ from tests.support.courses.lessons import answer_poll, illustrated_question
 from tests.support.quizzes.exams import open_exam
 from tests.views.accessibility import find_accessibility_problems, find_label_problems
 from tests.views.navigation import go
+from tests.views.sample_courses import load_course
 from tests.views.school import open_session, without_quorum
 
 
@@ -81,6 +82,16 @@ def test_two_clicks_ask_one_click_answers_and_the_projector_waits_for_reveal(ope
     omar.press("live.history")
     history = omar.dialog("poll_history").table.rows
     omar.wait_until(lambda: [result.totals.correct for result in history.rows] == [0, 1])
+
+
+def test_submitted_work_counts_as_started(open_app):
+    omar = open_app("A").sign_in("omar")
+    course = load_course(omar)
+    (halves,) = (row for row in course.assignments if row.content.title == "Search by Halves")
+    go(omar, Route("live", course.row.course, item=halves.assignment))
+    submitted = sum(tile.status[0] == "Submitted" for tile in omar.page.tiles.tiles)
+    assert submitted
+    assert f"{submitted} started  ·  {submitted} submitted" in omar.visible_text()
 
 
 def test_enter_leads_from_a_typed_question_to_its_button(open_app):
