@@ -65,10 +65,13 @@ class CaseResultsView(QWidget):
         for view in self._views:
             view.setMinimumSize(60, 40)
         fields[0].setMaximumWidth(160)
-        self._comparison = wrap_layout(hbox(*fields))
+        comparison = hbox(*fields)
+        for position, share in enumerate((1, 2, 2)):  # Output has longer lines than input.
+            comparison.setStretch(position, share)
+        self._comparison = wrap_layout(comparison)
         layout = hbox(self.table, vbox(self._comparison, self._details_field), gap=16)
         layout.setStretch(0, 2)
-        layout.setStretch(1, 3)
+        layout.setStretch(1, 4 if is_compact else 3)
         self.setLayout(layout)
         # The panes scroll, so they shrink rather than make the dialog scroll too.
         self.setSizePolicy(QSizePolicy.Policy.Preferred, QSizePolicy.Policy.Ignored)
