@@ -81,7 +81,8 @@ class TourRow:
         self.button = button(_(step.action), f"tour.{step.name}", on_click=lambda: on_start(step))
         self.button.setAccessibleDescription(f"{_(step.title)}. {_(step.summary)}")
         title = label(f"{number}. {_(step.title)}", "strong", wrap=True)
-        self.layout = hbox(self._mark, vbox(title, self._text, gap=0), self.button, gap=12, stretch=1)
+        texts = vbox(None, title, self._text, None, gap=0)
+        self.layout = hbox(self._mark, texts, self.button, gap=12, stretch=1)
 
     def show_done(self) -> None:
         """Show the step as done."""
