@@ -120,9 +120,11 @@ class Desk(GuiDriver):
         await self.click_at(menu, menu.actionGeometry(action).center())
 
     async def choose(self, name: str, text: str) -> None:
-        """Open a drop-down list, and choose the item that starts with `text` with the arrow keys."""
+        """Open a drop-down list, and choose the item that is or starts with `text` with the arrow keys."""
         box = await self.find(name)
-        wanted = box.findText(text, Qt.MatchFlag.MatchStartsWith)
+        wanted = box.findText(text)
+        if wanted < 0:
+            wanted = box.findText(text, Qt.MatchFlag.MatchStartsWith)
         assert wanted >= 0, f"{name} does not offer {text}"
         await self.click_on(box)
         if not box.view().isVisible():  # Qt takes a slow click for a drag, which closes the list again.
