@@ -539,7 +539,7 @@ async def capture_administrator(camera: Camera, school: DemoSchool, folder: Path
         ImportRosterDialog(window, shell.context, roster.name, await importer.open_roster(roster)),
     )
     invitations = tuple(
-        PrintableInvitation(new.name, new.username, new.role, generate_invitation_code(), "")
+        PrintableInvitation(new.name, new.username, new.role, generate_invitation_code(), "", ("10B",))
         for new in (newcomer.person for newcomer in preview.new)
     )
     await camera.capture_dialog(

@@ -16,6 +16,7 @@ from lms_desktop.views.shell.window import AppWindow
 from tests.e2e.lab import submit_file
 from tests.support.courses.course_items import archive_assignment
 from tests.support.small_school.programming import SUBMISSIONS, seed_programming
+from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_session
 
@@ -41,6 +42,7 @@ async def programming_screens(camera: Camera, school: DemoSchool, window: AppWin
     course = (await get_assignment(page.session, page.assignment_id)).course
     students = [await open_session(school, name) for name in ("mia", "yusuf", "zofia")]
     assignment = await seed_programming(page.session, students, course, NO_DUE_DATE, submit_file)
+    await wait_for_render(window, index=(await school.nodes[0].status()).commit)
     grading_list = await load_grading_list(page.session, assignment=assignment)
     capture, suite = camera.capture_dialog, SAMPLE_SUITE
     await capture("python-tests", window, SuiteDialog(page, grading_list.row, suite))

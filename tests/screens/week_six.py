@@ -16,10 +16,14 @@ from pathlib import Path
 os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
 
 from lms_desktop.client.attendance.lesson_key import LessonKey
-from lms_desktop.client.courses.course import list_courses, load_course_details
+from lms_desktop.client.courses.course import get_assignment, list_courses, load_course_details
 from lms_desktop.client.courses.terms import load_terms
+from lms_desktop.client.lessons import teaching
+from lms_desktop.client.lessons.questions import choice_question
+from lms_desktop.client.workspaces.presence import PresenceReporter
+from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.demo.content import algorithms, biology, discussions
-from lms_desktop.demo.content.people import CLASS_TITLE
+from lms_desktop.demo.content.people import CLASS, CLASS_TITLE
 from lms_desktop.demo.content.timeline import school_date
 from lms_desktop.demo.launcher.cluster_watcher import ClusterWatcher
 from lms_desktop.demo.launcher.tour import POWER_OFF
@@ -35,9 +39,10 @@ from lms_desktop.views.shell.event_loop import QtEventLoop
 from lms_desktop.views.shell.offscreen import SIZE
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.theme import make_application, theme
+from tests.screens.sample_class import CORRECT, OPTIONS, QUESTION, answer_question, sign_in_class
 from tests.views.barrier import wait_for_layout, wait_for_render, wait_until_shown
 from tests.views.camera import Camera
-from tests.views.school import current_page, open_window, sign_in
+from tests.views.school import current_page, get_demo_person, open_window, sign_in
 
 TITLE = algorithms.COURSE.title
 
@@ -144,6 +149,27 @@ async def capture_reporting(camera: Camera, window: AppWindow) -> None:
     camera.capture("gradebook-term", window)
 
 
+async def capture_lesson(camera: Camera, school: DemoSchool, window: AppWindow) -> None:
+    """Capture the Lesson page while one student is away, two want help and a few have yet to answer."""
+    course, assignments = await find_ids(window)
+    sorting = assignments[algorithms.SORTING.title]
+    present = [get_demo_person(school, each.username) for each in CLASS if each.username != "emil"]
+    students = await sign_in_class(present, school.nodes)
+    for student in students:
+        if student.person.username in ("jonas", "yusuf"):
+            workspace = Workspace(student, await get_assignment(student, sorting))
+            await workspace.open()
+            reporter = PresenceReporter(workspace)
+            await reporter.report()
+            await reporter.set_hand(True)
+    await teaching.ask(current_page(window).session, course, choice_question(QUESTION, OPTIONS, CORRECT))
+    for position, student in enumerate(students):
+        if position % 6:
+            await answer_question(student)
+        student.sign_out()
+    await camera.capture_page("live-class", window, Route("live", course, TITLE, sorting))
+
+
 async def capture_administrator(camera: Camera, window: AppWindow) -> None:
     camera.capture("administrator-dashboard", window)
     for name, route in {"people": "people", "computers": "machines", "audit": "audit"}.items():
@@ -186,6 +212,8 @@ async def capture_week_six(camera: Camera, folder: Path) -> None:
         ):
             async with signed_in(school, username) as window:
                 await capture(camera, window)
+        async with signed_in(school, "omar") as window:  # last, because the question stays on Mia's screen
+            await capture_lesson(camera, school, window)
         await capture_election(camera, school)
     finally:
         await asyncio.to_thread(school.close)
