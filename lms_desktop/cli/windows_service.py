@@ -10,6 +10,7 @@ node arguments come from the registry value NODE_OPTIONS.
 import argparse
 import shlex
 import subprocess
+import threading
 from typing import Any
 
 import pywintypes
@@ -140,14 +141,13 @@ class NodeService(win32serviceutil.ServiceFramework):
             self.SvcStop()
 
     def SvcStop(self) -> None:  # noqa: N802
-        """Stop the node gracefully, killing it after a timeout."""
+        """Ask the node to stop, and kill it after a timeout. A control handler must return at once."""
         self.ReportServiceStatus(win32service.SERVICE_STOP_PENDING, waitHint=STOP_TIMEOUT_S * 1000)
         self._stopping = True
         self._process.stdin.close()  # type: ignore[union-attr]
-        try:
-            self._process.wait(STOP_TIMEOUT_S)
-        except subprocess.TimeoutExpired:
-            self._process.kill()
+        timer = threading.Timer(STOP_TIMEOUT_S, self._process.kill)
+        timer.daemon = True
+        timer.start()
 
     def SvcDoRun(self) -> None:  # noqa: N802
         """Block until the node exits."""

@@ -268,6 +268,26 @@ def test_unwritable_data_folder_aborts_the_installation(
     assert_uninstalled(computer)
 
 
+def test_a_failed_upgrade_keeps_the_data_and_settings(
+    installers: Installers, computer: Computer, options: str, ports: tuple[int, int]
+) -> None:
+    """Wine does not restore the old program, so `acceptance-test.ps1` checks that."""
+    current, upgrade = map(windows_path, installers)
+    assert computer.msiexec(f"/i {current} {options}")[0] == 0
+    until((computer.data / "machine.key").exists)
+    identity = keys(computer)
+    status, log = computer.msiexec(f"/i {upgrade} FIREWALL_SCOPE=invalid")
+    assert status == INSTALL_FAILURE
+    assert "FIREWALL_SCOPE is invalid" in log
+    assert keys(computer) == identity
+
+    status, log = computer.msiexec(f"/i {upgrade}")
+    assert status == 0, log
+    assert f"--port {ports[0]}" in computer.run("reg", "query", SETTINGS_KEY).stdout
+    assert computer.msiexec(f"/x {upgrade} PURGE=0")[0] == 0
+    assert keys(computer) == identity
+
+
 def test_submission_survives_leader_failure_and_upgrade(
     installers: Installers,
     computer: Computer,

@@ -96,18 +96,40 @@ def find_untrusted_accounts(path: Path, rights: int) -> list[str]:
         OSError: The ACL cannot be read.
     """
     trusted = {_SYSTEM, _ADMINISTRATORS, _OWNER, service_sid(), _current_user_sid()}
+    owner, grantees = _read_access(path, rights)
+    if grantees is None:
+        return ["*"]
+    return sorted({_account_name(sid) for sid in (owner, *grantees) if _sid_to_string(sid) not in trusted})
+
+
+def is_service_folder(folder: Path) -> bool:
+    """Return whether a folder was given to the service, as `restrict_folder` does.
+
+    A standard user cannot imitate that, because they cannot give away a folder that they created.
+
+    Raises:
+        OSError: The ACL cannot be read.
+    """
+    owner, writers = _read_access(folder, WRITE)
+    has_trusted_owner = _sid_to_string(owner) in (_SYSTEM, _ADMINISTRATORS, service_sid())
+    return has_trusted_owner and service_sid() in map(_sid_to_string, writers or ())
+
+
+def _read_access(path: Path, rights: int) -> tuple[Any, list[Any] | None]:
+    """Return the SIDs of the owner and of those granted any of `rights`, or None if everyone has them."""
     with _as_os_error(path):
         descriptor = win32security.GetNamedSecurityInfo(str(path), _FILE, _DACL_INFO | _OWNER_INFO)
+        owner = descriptor.GetSecurityDescriptorOwner()
         dacl: Any = descriptor.GetSecurityDescriptorDacl()
-        if dacl is None:  # a null DACL grants everyone full access
-            return ["*"]
-        grantees = [descriptor.GetSecurityDescriptorOwner()]
+        if dacl is None:
+            return owner, None
+        grantees = []
         for index in range(dacl.GetAceCount()):
             (kind, flags), allowed, account = dacl.GetAce(index)[:3]
             allows = kind == win32security.ACCESS_ALLOWED_ACE_TYPE and not flags & _INHERIT_ONLY_ACE
             if allows and allowed & rights:
                 grantees.append(account)
-        return sorted({_account_name(sid) for sid in grantees if _sid_to_string(sid) not in trusted})
+        return owner, grantees
 
 
 def _set_dacl(path: Path, aces: str, *, inherits: bool = False) -> None:
