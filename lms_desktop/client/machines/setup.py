@@ -3,12 +3,19 @@
 import asyncio
 import time
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import StrEnum
 from pathlib import Path
 
 from lms_desktop.client.connection.node_client import NodeClient
-from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError, file_read_error
+from lms_desktop.client.errors import (
+    InvalidFileError,
+    InvalidInputError,
+    NodeRequestError,
+    NodeUnreachableError,
+    file_read_error,
+)
 from lms_desktop.client.files import printouts
 from lms_desktop.client.formatting import normalize_username
 from lms_desktop.client.people.names import clean_name, sort_name
@@ -185,8 +192,9 @@ async def _wait_for_first_election(link: NodeClient) -> None:
     """
     deadline = time.monotonic() + _CREATE_TIMEOUT_S
     while time.monotonic() < deadline:
-        if (await link.call(GetStatus())).quorum:
-            return
+        with suppress(NodeUnreachableError, NodeRequestError):
+            if (await link.call(GetStatus())).quorum:
+                return
         await asyncio.sleep(_POLL_INTERVAL_S)
 
 
