@@ -45,6 +45,25 @@ function Invoke-AsTestUser([string] $Command) {
     Remove-Item $outputFile -ErrorAction SilentlyContinue
 }
 
+# Ask the tutor about a short text, and return the name of the model that it loaded.
+function Invoke-Tutor {
+    $folder = Join-Path $env:TEMP 'lms-tutor-test'
+    New-Item "$folder\course" -ItemType Directory -Force | Out-Null
+    try {
+        Set-Content "$folder\course\reefs.txt" 'Coral reefs bleach when the water is too warm for long.'
+        Set-Content "$folder\questions.csv" 'question', 'Why do coral reefs bleach?'
+        $arguments = "tutor try `"$folder\course`" `"$folder\questions.csv`" --json `"$folder\out.json`""
+        $process = Start-Process (Join-Path $Programs 'lms-desktop.exe') -ArgumentList $arguments -PassThru -WindowStyle Hidden
+        if (-not $process.WaitForExit(600000)) {
+            $process.Kill()
+            throw 'no answer after 10 minutes'
+        }
+        (Get-Content "$folder\out.json" -Raw -Encoding UTF8 | ConvertFrom-Json).model
+    } finally {
+        Remove-Item $folder -Recurse -Force -ErrorAction SilentlyContinue
+    }
+}
+
 function Wait-Until([scriptblock] $Condition, [int] $Seconds) {
     $started = Get-Date
     while (-not (& $Condition)) {
@@ -76,6 +95,18 @@ if ($AfterRestart) {
             Select-Object -Last 1
         '{0:n0} s' -f ($first.TimeCreated - $boot).TotalSeconds
     }
+    # These examine what the manual checks of printing and the tutor have left.
+    Test-That 'tasks that the print dialog stranded' {
+        $logs = Get-ChildItem "$(Split-Path $env:PUBLIC)\*\AppData\Local\lms-desktop\user\logs\app.log*" -Force
+        if (-not $logs) { throw 'nobody has opened the app' }
+        @($logs | Select-String 'Cannot enter into task').Count
+    } { param($actual) $actual -eq 0 }
+    Test-That 'folders that shut out the service' {
+        Get-ChildItem $Data -Directory -Recurse -Depth 2 |
+            Where-Object { (Get-Acl $_.FullName).Access.IdentityReference.Value -notcontains "NT SERVICE\$Service" } |
+            ForEach-Object FullName
+    } { param($actual) -not $actual }
+    Test-That 'the model that answers a question' { Invoke-Tutor } { param($actual) $actual }
     Test-That 'removed' { Invoke-Installer "/x `"$($Installer.FullName)`"" } { param($actual) $actual -match '^status (0|3010) ' }
     Test-That 'the program is gone' { Test-Path $Programs } { param($actual) -not $actual }
     Test-That 'the data is kept' { Test-Path (Join-Path $Data 'machine.key') } { param($actual) $actual }
@@ -103,6 +134,11 @@ Test-That 'the previous release is installed' {
 Test-That 'it has made its key' { Wait-Until { Test-Path $key } 60 }
 $marker = Join-Path $Data 'acceptance-test.txt'
 Set-Content -Path $marker -Value 'Written before the upgrade.' -ErrorAction SilentlyContinue
+Test-That 'an upgrade with an invalid setting fails' {
+    Invoke-Installer "/i `"$($Installer.FullName)`" FIREWALL_SCOPE=invalid"
+} { param($actual) $actual -match '^status 1603 ' }
+Test-That 'the previous release runs again' { Wait-Until { Test-Port 47400 } 60 }
+Test-That 'its failure actions' { sc.exe qfailure $Service }
 Test-That 'upgraded' { Invoke-Installer "/i `"$($Installer.FullName)`"" } $succeeded
 Test-That 'the upgrade kept the data' { (Test-Path $marker) -and (Test-Path $key) } { param($actual) $actual }
 Remove-Item $marker -ErrorAction SilentlyContinue
@@ -154,11 +190,6 @@ try {
     Get-CimInstance Win32_UserProfile | Where-Object { $_.LocalPath -like "*\$TestUser*" } | Remove-CimInstance
 }
 Test-That 'access to the data' { icacls $Data }
-Test-That 'folders that shut out the service' {
-    Get-ChildItem $Data -Directory -Recurse -Depth 2 |
-        Where-Object { (Get-Acl $_.FullName).Access.IdentityReference.Value -notcontains "NT SERVICE\$Service" } |
-        ForEach-Object FullName
-} { param($actual) -not $actual }
 
 Write-Line "`r`n== Firewall and Defender"
 Test-That 'rules' {
