@@ -75,7 +75,7 @@ def make_staging_folder(parent: Path, prefix: str) -> Path:
     On Windows a moved file keeps the ACL that it was created with. See `SERVICE_FOLDER_MODE`.
     """
     folder = parent / f"{prefix}{os.urandom(6).hex()}"
-    folder.mkdir(SERVICE_FOLDER_MODE)
+    folder.mkdir(0o755)
     return folder
 
 

@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 import lms_desktop
-from lms_desktop.system import filesystem
 from lms_desktop.system.subprocesses import subprocess_environment
 from lms_desktop.tutor.llm import model_store
 from tests.support.timeouts import WAIT_S
@@ -55,7 +54,6 @@ def test_the_service_can_read_a_model_that_an_administrator_added(tmp_path, monk
 
     source = write_model(tmp_path / "small")
     monkeypatch.setattr(os, "mkdir", mkdir_as_on_windows)
-    monkeypatch.setattr(filesystem, "SERVICE_FOLDER_MODE", 0o777)
     model_store.add_model(source, tmp_path / "tutor")
     assert model_store.active_model_path(tmp_path / "tutor").stat().st_ino not in private
 
