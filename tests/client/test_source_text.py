@@ -1,6 +1,7 @@
 """The code editor changes only the bytes that the student changed."""
 
 import codecs
+from importlib.util import decode_source
 
 import pytest
 
@@ -40,3 +41,37 @@ def test_a_character_that_the_encoding_lacks_is_kept():
 @pytest.mark.parametrize("data", [b"\x89PNG\0\0", codecs.BOM_UTF8 + b"\xff", "a\u2029b".encode()])
 def test_a_file_that_would_be_altered_is_not_opened(data):
     assert read_source(data) is None
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        b"# coding: latin-1\nword = '\xc3\xa9'\n",
+        b"\r\n  # -*- coding: cp1250 -*-\r\nword = '\xe8'\r\n",
+        b"#!/usr/bin/python\n# coding=iso-8859-1\nword = '\x80'\n",
+        b"x = 1\n# coding: latin-1\nword = '\xc3\xa9'\n",
+    ],
+)
+def test_the_editor_shows_what_python_reads(data):
+    assert read_source(data).text == decode_source(data)
+
+
+@pytest.mark.parametrize(
+    ("data", "typed"),
+    [
+        (b"# coding: latin-1\n", "# coding: latin-1\nword = 'éπ'"),
+        (b"", "# coding: latin-1\nword = 'é'"),
+        (b"# coding: latin-1\nword = '\xe9'", "word = 'é'"),
+        (b"# coding: latin-1\nword = '\xe9'", "# coding: utf-8\nword = 'é'"),
+    ],
+)
+def test_python_reads_what_was_typed(data, typed):
+    edited = read_source(data).with_text(typed)
+    assert decode_source(edited.encode()) == edited.text
+    assert edited.text.splitlines()[-1] == typed.splitlines()[-1]
+
+
+@pytest.mark.parametrize("name", ["lat", "utf-16", "hex", "rot13", "punycode"])
+def test_a_declaration_that_python_cannot_use_is_saved_as_typed(name):
+    typed = f"# coding: {name}\né"
+    assert read_source(read_source(b"").with_text(typed).encode()).text == typed

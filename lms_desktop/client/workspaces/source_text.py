@@ -1,9 +1,7 @@
 """Turns a file into text for the code editor, and back, changing only the bytes that the student changed."""
 
 import codecs
-import io
 import re
-import tokenize
 from collections import Counter
 from contextlib import suppress
 from dataclasses import dataclass
@@ -18,6 +16,11 @@ _BYTE_ORDER_MARKS: Final = {
     codecs.BOM_UTF16_LE: "utf-16-le",
     codecs.BOM_UTF16_BE: "utf-16-be",
 }
+_DECLARATION: Final = re.compile(
+    r"\A((?:[ \t\f]*(?:#.*)?\n)??[ \t\f]*#.*?coding[:=][ \t]*)([-\w.]+)", re.ASCII
+)
+"""The comment on the first or second line that tells Python a file's encoding (PEP 263)."""
+_DECLARATION_BYTES: Final = 2_000
 _QT_SEPARATORS: Final = re.compile("[\u2029\ufdd0\ufdd1]")
 """A `QTextDocument` turns these characters into line breaks."""
 
@@ -28,12 +31,14 @@ class SourceText:
 
     Attributes:
         line_ends: The file's own ending of each line but the last.
+        lost_encoding: The encoding that `with_text` had to give up for UTF-8, or "".
     """
 
     text: str = ""
     encoding: str = "utf-8"
     byte_order_mark: bytes = b""
     line_ends: tuple[str, ...] = ()
+    lost_encoding: str = ""
 
     def encode(self) -> bytes:
         """Return the file's bytes."""
@@ -41,13 +46,20 @@ class SourceText:
         return self.byte_order_mark + "".join(line + end for line, end in lines).encode(self.encoding)
 
     def with_text(self, text: str) -> "SourceText":
-        """Return the edited file. It becomes UTF-8 only if its encoding lacks one of the new characters."""
+        """Return the edited file, in the encoding that it declares or else in the one that it had.
+
+        If that lacks one of the new characters, the file becomes UTF-8, and its declaration says so.
+        """
         text = text.encode(errors="replace").decode()  # Half of a surrogate pair has no encoding.
+        line_ends = self._line_ends_for(text)
+        encoding = self.encoding
+        if not self.byte_order_mark and _declared_encoding(text) != _declared_encoding(self.text):
+            encoding = _declared_encoding(text) or "utf-8"
         try:
-            text.encode(self.encoding)
-        except UnicodeEncodeError:
-            return SourceText(text, line_ends=self._line_ends_for(text))
-        return SourceText(text, self.encoding, self.byte_order_mark, self._line_ends_for(text))
+            text.encode(encoding)
+        except UnicodeError:
+            return SourceText(declare_utf8(text), line_ends=line_ends, lost_encoding=encoding)
+        return SourceText(text, encoding, self.byte_order_mark, line_ends)
 
     def _line_ends_for(self, text: str) -> tuple[str, ...]:
         """Unchanged lines keep their endings, and the others get the file's most common one."""
@@ -79,8 +91,28 @@ def read_source(data: bytes) -> SourceText | None:
     return source if is_exact and not _QT_SEPARATORS.search(text) else None
 
 
+def declare_utf8(text: str) -> str:
+    """Return a program in which any declaration of an encoding names UTF-8."""
+    return _DECLARATION.sub(r"\1utf-8", text)
+
+
+def _declared_encoding(text: str) -> str:
+    """Return the codec that a program declares, or "" if Python could not read that very line with it."""
+    match = _DECLARATION.match(text[:_DECLARATION_BYTES])
+    if match is None:
+        return ""
+    line = f"# coding: {match[2]}\n"
+    with suppress(UnicodeError, LookupError):
+        if line.encode(match[2]) == line.encode():
+            return codecs.lookup(match[2]).name
+    return ""
+
+
 def _find_unmarked_encoding(data: bytes) -> str:
-    if data.isascii():  # Python will read the first accent in the encoding that the file declares (PEP 263).
-        with suppress(SyntaxError):
-            return tokenize.detect_encoding(io.BytesIO(data).readline)[0]
+    """Prefer the declared encoding even to valid UTF-8, so that the editor shows what Python will run."""
+    start = _LINE_END.sub("\n", data[:_DECLARATION_BYTES].decode("latin-1"))
+    if declared := _declared_encoding(start):
+        with suppress(UnicodeError):
+            data.decode(declared)
+            return declared
     return find_encoding(data).removesuffix("-sig")
