@@ -5,6 +5,9 @@ folder reveals neither names nor contents. Each name starts with an ID of the ke
 a key reset are recognised and never overwritten. An empty `.spare` file marks one that holds no unique work,
 so that it is not reported as lost then.
 
+A delayed write that fails, as on a full disk, is held in this process as ciphertext until it can be written.
+It therefore outlasts a lock, a sign-out and the next user's session, none of whom has the key.
+
 The store also keeps other private state, such as pending uploads and receipts. Its folder, file extension and
 domain tags say "draft" because they are part of a released format.
 """
@@ -15,6 +18,7 @@ import logging
 import secrets
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from typing import Annotated, Protocol, TypeVar, cast, runtime_checkable
 
@@ -40,6 +44,8 @@ D = TypeVar("D", bound=Record)
 T = TypeVar("T")
 
 _worker = ThreadPoolExecutor(1, "autosaves")
+_held: dict[Path, bytes] = {}
+"""The content of the files that could not be written. Only `_worker` changes it."""
 log = logging.getLogger(__name__)
 
 
@@ -83,6 +89,19 @@ def log_autosave_error(error: ClientError) -> None:
     log.warning("%s", error.message)
 
 
+async def write_held_autosaves() -> None:
+    """Try again to write the autosaves, of any user, that are only in memory. It needs no keys."""
+
+    def write_all() -> None:
+        for path, ciphertext in list(_held.items()):
+            with contextlib.suppress(OSError):
+                filesystem.remove(path.with_suffix(_SPARE_SUFFIX), missing_ok=True)
+                _write_file(path, ciphertext)
+
+    if _held:
+        await asyncio.get_running_loop().run_in_executor(_worker, write_all)
+
+
 class LocalAutosaveStore:
     """One user's autosaves. Reads see every earlier write, including those that `save_soon` has delayed.
 
@@ -124,7 +143,7 @@ class LocalAutosaveStore:
         for name in filter(self._pending.__contains__, list(self._pending)):
             autosave = self._pending[name]
             try:
-                await self._call(self._files.write, name, autosave)
+                await self._call(partial(self._files.write, holds=True), name, autosave)
             except ClientError as error:
                 self._on_error(error)
                 is_complete = False
@@ -229,7 +248,8 @@ class _AutosaveFiles:
         self._skipped: set[Path] = set()
         self.problems: list[ClientError] = []
 
-    def write(self, name: str, autosave: Record | None) -> None:
+    def write(self, name: str, autosave: Record | None, *, holds: bool = False) -> None:
+        """Write or delete a file. With `holds`, content that cannot be written is kept in `_held`."""
         ciphertext = self._key.encrypt(encode((name, autosave, required_version(autosave))))
         if len(ciphertext) > MAX_AUTOSAVE_BYTES:
             raise InvalidInputError(
@@ -239,13 +259,16 @@ class _AutosaveFiles:
         path = self._path(name)
         try:
             self._read_supported(path)  # never overwrite what cannot be read
+            if autosave is None:
+                _held.pop(path, None)
+            elif holds:
+                _held[path] = ciphertext
             if not _is_spare(autosave):
                 filesystem.remove(path.with_suffix(_SPARE_SUFFIX), missing_ok=True)
             if autosave is None:
                 filesystem.remove(path, missing_ok=True)
             else:
-                self._folder.mkdir(parents=True, exist_ok=True)
-                filesystem.write_atomically(path, ciphertext)
+                _write_file(path, ciphertext)
                 _mark_if_spare(path, autosave)
         except OSError as error:
             raise FileWriteError(
@@ -269,7 +292,9 @@ class _AutosaveFiles:
 
     def names(self) -> list[str]:
         names = []
-        for path in sorted(self._folder.glob(f"{self._key.id}-*.draft"))[:MAX_AUTOSAVES]:
+        pattern = f"{self._key.id}-*.draft"
+        held = (path for path in _held if path.parent == self._folder and path.match(pattern))
+        for path in sorted({*self._folder.glob(pattern), *held})[:MAX_AUTOSAVES]:
             try:
                 if (autosave := self._read(path)) is not None:
                     names.append(autosave.name)
@@ -303,7 +328,8 @@ class _AutosaveFiles:
         filesystem.write_atomically(target, self._key.encrypt(encode(autosave)))
         if source.with_suffix(_SPARE_SUFFIX).exists():
             filesystem.replace(source.with_suffix(_SPARE_SUFFIX), target.with_suffix(_SPARE_SUFFIX))
-        filesystem.remove(source)
+        filesystem.remove(source, missing_ok=True)
+        _held.pop(source, None)
         return True
 
     def list_locked(self) -> dict[str, int]:
@@ -340,6 +366,8 @@ class _AutosaveFiles:
         return autosave
 
     def _read(self, path: Path) -> _AutosaveFile | None:
+        if path in _held:
+            return decode(_AutosaveFile, self._key.decrypt(_held[path]), limit=MAX_AUTOSAVE_BYTES)
         if not path.exists():
             return None
         with contextlib.suppress(InvalidDataError):
@@ -365,6 +393,12 @@ class _AutosaveFiles:
             location=str(self._folder),
             hint=_("It has not been deleted. Close this page and try again in a moment."),
         )
+
+
+def _write_file(path: Path, ciphertext: bytes) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    filesystem.write_atomically(path, ciphertext)
+    _held.pop(path, None)
 
 
 def _is_spare(autosave: object) -> bool:

@@ -62,6 +62,7 @@ DEFAULT_SIZE = (1280, 800)
 MAX_DECORATION_SIZE = QSize(8, 40)  # the window manager's borders and title bar
 MIN_SIZE = (640, 360)  # a small display at 200%; pages scroll if they need more
 STAGE_POLL_INTERVAL_S = 1.0
+HELD_AUTOSAVES_RETRY_MS = 10_000
 UPDATE_POLL_INTERVAL_MS = 500
 CLEANUP_TIMEOUT_S = 2.0
 QUIT_SETTLE_S = 60.0
@@ -144,6 +145,10 @@ class AppWindow(QWidget):
             self, lambda: AUTO_SIGN_OUT_MINUTES, clocks, self._desktop_idle_seconds
         )
         self._sign_out_timer.expired.connect(self._on_sign_out_timeout)
+        self._held_autosaves_timer = QTimer(self, interval=HELD_AUTOSAVES_RETRY_MS)
+        self._held_autosaves_timer.timeout.connect(
+            lambda: self.tasks.start(self._write_held_autosaves(), key="held_autosaves")
+        )
         self._offered_pin = False
         self._school_sign_in: SchoolSignIn | None = None
         if not has_school:
@@ -550,6 +555,7 @@ class AppWindow(QWidget):
         self.show_view(self.shell)
         self.shell.page.setFocus()
         self._idle_timer.restart()
+        self._held_autosaves_timer.start()  # It goes on after the user has left.
         self.tasks.start(self._resume_local_work(session, self.shell), key="unfinished")
         self._link_school_account(self.shell)
 
@@ -574,6 +580,11 @@ class AppWindow(QWidget):
         if self.shell is shell:
             shell.show_edited_files()
             await shell.context.workspaces.release_autosaves()
+
+    async def _write_held_autosaves(self) -> None:
+        from lms_desktop.client.files.local_autosaves import write_held_autosaves
+
+        await write_held_autosaves()
 
     async def _delete_abandoned_copies(self, session: Session) -> None:
         """Delete the copies of students' data that a power cut, or someone who never signed out, has left."""
@@ -909,6 +920,9 @@ class AppWindow(QWidget):
         self.copy_watcher.stop()
         await self.copy_watcher.release(QUIT_SETTLE_S)
         await self._delete_plaintext_files(self.session)
+        if self._held_autosaves_timer.isActive():
+            self._held_autosaves_timer.stop()
+            await self._write_held_autosaves()
         self._discard_prepared_shell()
         self._drop_session()
         self.shutdown_guard.stop()

@@ -1,11 +1,13 @@
 """Local autosaves are encrypted: only their author can read them, and the folder reveals nothing."""
 
 import asyncio
+import shutil
 from pathlib import Path
 
 import pytest
 
 from lms_desktop.client.errors import ClientError, FileWriteError, InvalidInputError
+from lms_desktop.client.files import local_autosaves
 from lms_desktop.client.files.local_autosaves import MAX_AUTOSAVE_BYTES, LocalAutosaveStore, SavedText
 from lms_desktop.client.files.pdf_conversion import MAX_TEXT_CHARS
 from lms_desktop.client.grading.grade_autosaves import SavedGradeForm
@@ -160,3 +162,23 @@ async def test_failed_autosave_is_reported_and_retried(tmp_path: Path) -> None:
     folder.unlink()
     await drafts.flush()
     assert await LocalAutosaveStore(folder, SECRET).load("a", SavedText) == SavedText("typed")
+
+
+@async_test
+async def test_a_failed_autosave_outlasts_its_session_and_is_written_without_keys(tmp_path: Path) -> None:
+    (folder := tmp_path / "blocked").touch()
+    first = LocalAutosaveStore(folder, SECRET)
+    first.save_soon("kept", SavedText("typed"))
+    first.save_soon("sent", SavedText("typed"))
+    assert not await first.flush()
+    with pytest.raises(FileWriteError):
+        await first.save("refused", SavedText("typed"))
+
+    assert await LocalAutosaveStore(folder, b"?" * len(SECRET)).names("") == []
+    second = LocalAutosaveStore(folder, SECRET)
+    assert await second.load_all("", SavedText) == dict.fromkeys(["kept", "sent"], SavedText("typed"))
+    await second.delete("sent")
+    folder.unlink()
+    await local_autosaves.write_held_autosaves()
+    copy = shutil.copytree(folder, tmp_path / "copy")
+    assert await LocalAutosaveStore(copy, SECRET).load_all("", SavedText) == {"kept": SavedText("typed")}
