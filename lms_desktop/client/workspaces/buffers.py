@@ -7,18 +7,22 @@ workspace (a lock, signing out, the end of a lesson, submitting) includes the la
 import asyncio
 import hashlib
 import stat
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Annotated, Final
 
-from lms_desktop.client.errors import FileWriteError, InvalidInputError, file_read_error
+from msgspec import Meta
+
+from lms_desktop.client.errors import FileWriteError, InvalidFileError, InvalidInputError, file_read_error
 from lms_desktop.client.files.file_names import fold_name, portable_paths
 from lms_desktop.client.formatting import format_size
 from lms_desktop.client.workspaces.folder import WorkspaceFolder
-from lms_desktop.client.workspaces.source_text import SourceText, read_source
+from lms_desktop.client.workspaces.source_text import SourceText, declare_utf8, read_source
+from lms_desktop.client.workspaces.state import conflict_name
 from lms_desktop.i18n import _
-from lms_desktop.trust.receipts import FileEntry
+from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, FileEntry
+from lms_desktop.wire import Hash, Record
 
 MAX_EDITABLE_BYTES: Final = 200_000
 WRITE_DELAY_S: Final = 0.5
@@ -50,6 +54,20 @@ class EditBuffer:
         return self.text != self.saved.text
 
 
+class UnwrittenFile(Record):
+    """The text of a dirty buffer, and the `EditBuffer.sha256` of the file that it was to replace."""
+
+    name: str
+    text: str
+    replaces: Hash | None
+
+
+class UnwrittenCode(Record):
+    """The local autosave of the buffers that could not be written before the student left."""
+
+    files: Annotated[tuple[UnwrittenFile, ...], Meta(max_length=MAX_SUBMISSION_FILES)]
+
+
 class EditBuffers:
     """Reads and writes the open files of one folder. If another program changes one too, both are kept.
 
@@ -74,6 +92,25 @@ class EditBuffers:
     def errors(self) -> dict[str, FileWriteError]:
         """The reason by name for each file that could not be written."""
         return {name: each.error for name, each in self.by_name.items() if each.error and each.is_dirty}
+
+    @property
+    def unwritten(self) -> tuple[UnwrittenFile, ...]:
+        """The dirty buffers, for `restore`."""
+        dirty = ((name, each) for name, each in self.by_name.items() if each.is_dirty)
+        return tuple(
+            UnwrittenFile(name, each.text.encode(errors="replace").decode(), each.sha256)
+            for name, each in dirty
+        )
+
+    async def restore(self, files: Iterable[UnwrittenFile]) -> None:
+        """Bring back an earlier session's typing. It goes beside a file that has changed in the meantime."""
+        for file in files:
+            name = conflict_name(file.name, hashlib.sha256(file.text.encode()).digest())
+            with suppress(InvalidInputError, InvalidFileError):
+                buffer = await self.load(file.name)
+                if buffer.sha256 in (None, file.replaces) or buffer.text == file.text:
+                    name = file.name
+            self.edit(name, file.text)
 
     async def load(self, name: str) -> EditBuffer:
         """Return a file's buffer, which is read again unless it is dirty. A new file is written once edited.
@@ -155,8 +192,9 @@ class EditBuffers:
                 except FileWriteError as error:
                     buffer.error = error
                     continue
-                if edited.encoding != buffer.saved.encoding:
-                    buffer.lost_encoding = buffer.saved.encoding
+                if edited.lost_encoding:
+                    buffer.lost_encoding = edited.lost_encoding
+                    buffer.text = declare_utf8(buffer.text)
                 buffer.sha256 = digest
                 buffer.saved = edited
                 buffer.error = None

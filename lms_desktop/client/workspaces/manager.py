@@ -15,6 +15,7 @@ from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.client.workspaces.storage import release_checkpointed
 from lms_desktop.client.workspaces.workspace import (
     AUTOSAVE_PREFIX,
+    UNWRITTEN_PREFIX,
     LocalWorkspace,
     Workspace,
     locate_workspace,
@@ -55,7 +56,7 @@ class WorkspaceManager:
 
     @property
     def has_unwritten_code(self) -> bool:
-        """Whether typing in the code editor is only in memory, as on a full disk. Signing out loses it."""
+        """Whether typing in the code editor is only in memory, as on a full disk. Quitting loses it."""
         return any(workspace.buffers.errors for workspace in self.opened)
 
     def attend(self, row: AssignmentRow) -> tuple[Workspace, PresenceReporter]:
@@ -131,6 +132,8 @@ class WorkspaceManager:
         self.stop()
         if not self._session.locked:
             await self.flush(checkpoint=True)
+            for workspace in self.opened:
+                workspace.keep_unwritten()
             with contextlib.suppress(ClientError, TimeoutError):
                 async with asyncio.timeout(_DEBOUNCE_S):
                     for assignment in filter(self._is_attending, list(self._reporters)):
@@ -174,14 +177,15 @@ class WorkspaceManager:
 
     async def _find_unsynced(self) -> list[int]:
         session = self._session
-        assignments = []
+        unwritten = await session.local_autosaves.names(UNWRITTEN_PREFIX)
+        assignments = [int(name.removeprefix(UNWRITTEN_PREFIX)) for name in unwritten]
         for name, saved in (await session.local_autosaves.load_all(AUTOSAVE_PREFIX, LocalWorkspace)).items():
             assignment = int(name.removeprefix(AUTOSAVE_PREFIX))
             if assignment not in self._workspaces or not self._workspaces[assignment].is_open:
                 folder = await asyncio.to_thread(locate_workspace, session, assignment)
                 if not saved.is_stored or await asyncio.to_thread(working_copies.has_own_files, folder):
                     assignments.append(assignment)
-        return assignments
+        return list(dict.fromkeys(assignments))
 
     async def _run(self, assignment: int, wakeup: asyncio.Event) -> None:
         workspace = self._workspaces[assignment]

@@ -199,6 +199,10 @@ def starter_state(assignment: Assignment, starter_files: Iterable[PackedFile], t
     manifest = assignment.files.manifest
     files = []
     for entry, offset, deflated_size in starter_files:
-        replica = int.from_bytes(hashlib.sha256(entry.sha256 + entry.name.encode()).digest()[:6])
-        files.append(WorkspaceFile(entry, (replica, 1), time, manifest, None, offset, deflated_size))
+        files.append(WorkspaceFile(entry, starter_dot(entry), time, manifest, None, offset, deflated_size))
     return WorkspaceState(tuple(files), tuple(file.dot for file in files))
+
+
+def starter_dot(entry: FileEntry) -> Dot:
+    """Return the dot that a file has if it is a starter file. See `starter_state`."""
+    return int.from_bytes(hashlib.sha256(entry.sha256 + entry.name.encode()).digest()[:6]), 1

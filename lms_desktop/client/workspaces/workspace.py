@@ -33,7 +33,7 @@ from lms_desktop.client.files.preflight import CheckedFile, read_limited
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.workspaces import storage
-from lms_desktop.client.workspaces.buffers import EditBuffers
+from lms_desktop.client.workspaces.buffers import EditBuffers, UnwrittenCode
 from lms_desktop.client.workspaces.folder import FolderListing, WorkspaceFolder, unreadable_text
 from lms_desktop.client.workspaces.state import (
     CONFLICT_MARKER,
@@ -43,6 +43,7 @@ from lms_desktop.client.workspaces.state import (
     merge,
     starter_state,
 )
+from lms_desktop.client.workspaces.submitted import read_newer_files
 from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
@@ -54,6 +55,7 @@ from lms_desktop.wire import Count, Record
 
 CHECKPOINT_INTERVAL_S: Final = 600
 AUTOSAVE_PREFIX: Final = "workspace/"
+UNWRITTEN_PREFIX: Final = "unwritten-code/"
 
 
 class LocalWorkspace(Record):
@@ -109,6 +111,9 @@ class Workspace:
         self._replica = secrets.randbits(52) + 1
         self._counter = 0
         self._draft = f"{AUTOSAVE_PREFIX}{row.assignment}"
+        self._unwritten = f"{UNWRITTEN_PREFIX}{row.assignment}"
+        self._has_restored_unwritten = False
+        self._has_unwritten = False  # that autosave exists, and its text is in `buffers`
         self._slot = AutosaveSlot(session)
         self._stored: dict[str, bytes] = {}  # the SHA-256 of each file in the last durable state
         self._on_disk: set[str] = set()  # only files seen since sign-in can count as deleted
@@ -160,7 +165,7 @@ class Workspace:
         return (await storage.list_checkpoints(self.session, self.row, self.session.person.number))[0]
 
     async def open(self, on_progress: Progress | None = None) -> None:
-        """Create or update the folder from the student's work on all computers and the starter files."""
+        """Create or update the folder from the student's saved and submitted work, and the starter files."""
         try:
             await self._pull(on_progress)
         except (asyncio.CancelledError, ClientError):
@@ -204,6 +209,41 @@ class Workspace:
                 key for state in (merged, *(state for _received, state in saves)) for key in state.folder_keys
             }
             await asyncio.to_thread(working_copies.adopt_earlier_folders, session, self.folder.path, keys)
+            await self._take_submitted_files()
+            await self._restore_unwritten()
+
+    def keep_unwritten(self) -> None:
+        """Autosave the typing that could not be written, as on a full disk. Call it before the keys go."""
+        files = self.buffers.unwritten
+        if files or self._has_unwritten:
+            self.session.local_autosaves.save_soon(self._unwritten, UnwrittenCode(files) if files else None)
+            self._has_unwritten = bool(files)
+            self._has_restored_unwritten = True
+
+    async def _restore_unwritten(self) -> None:
+        if not self._has_restored_unwritten:
+            if code := await self.session.local_autosaves.load(self._unwritten, UnwrittenCode):
+                await self.buffers.restore(code.files)
+                self._has_unwritten = True
+            self._has_restored_unwritten = True
+
+    async def _take_submitted_files(self) -> None:
+        """Continue from a version that was uploaded. Her own older files are kept as conflicts."""
+        try:
+            newer = await read_newer_files(self.session, self.row, self.state)
+        except storage.UNAVAILABLE as error:
+            self.is_complete = False
+            self.archive_notice = self.archive_notice or year_archive_notice(error)
+            return
+        if newer is None:
+            return
+        await self._record_changes()  # What she saved during the download must not be dated earlier.
+        untouched = {file.entry.name: file.entry.sha256 for file in self.state.files if file.is_starter}
+        for entry, data in newer.contents.items():
+            (name,) = portable_paths([entry.name])
+            await asyncio.to_thread(self.folder.write, replace(entry, name=name), data, untouched.get(name))
+        # Dated now, they would look like changes that have yet to be submitted or collected.
+        await self._record_changes(saved_at=max(newer.submitted_at, self.state.time))
 
     async def _resume_local_state(self) -> None:
         session = self.session
@@ -213,6 +253,7 @@ class Workspace:
         )
         await asyncio.to_thread(self._load, None if is_erased else local)
         if local and is_erased:  # Files that have changed since count as new.
+            await session.local_autosaves.delete(self._unwritten)
             for file in local.state.files:
                 await asyncio.to_thread(self.folder.remove, file.entry)
         if self._needs_checkpoint:  # A power cut, or the next user, may have overwritten these files.
@@ -240,6 +281,8 @@ class Workspace:
             checkpoint: Record any changes in the log even if the last checkpoint is recent.
         """
         await self.buffers.flush()  # at once, because another sync may be waiting for the network
+        if self._has_unwritten and not self.buffers.is_dirty:
+            self.keep_unwritten()  # which deletes the autosave
         async with self._lock:
             try:
                 await self._record_changes()
@@ -373,8 +416,12 @@ class Workspace:
             self.is_durable = False
             await self._save_locally(is_stored=False)
 
-    async def _record_changes(self) -> None:
-        """Upload changed files to the local node. One that cannot be read keeps its previous version."""
+    async def _record_changes(self, saved_at: int = 0) -> None:
+        """Upload changed files to the local node. One that cannot be read keeps its previous version.
+
+        Args:
+            saved_at: When the changes were made (Unix ms), if that was not just now.
+        """
         await self.buffers.flush()
         files = self.state.by_name
         noticed = self._changes_noticed
@@ -385,15 +432,15 @@ class Workspace:
             self._folders_on_disk.clear()
         deleted = await self._find_deleted(listing)
         dot = self._next_dot()
-        now = await self.session.now_ms()
+        now = saved_at or await self.session.now_ms()
         await self._update_files(files, listing, dot, now)
         files = {name: file for name, file in files.items() if name not in deleted}
         self._on_disk = (self._on_disk | listing.files.keys()) - deleted
         folders = await self._scan_folders(dot)
         has_edits = files != self.state.by_name
         if has_edits or folders != dict(self.state.folders):
-            saved_at = now if has_edits else self.state.time
-            state = await asyncio.to_thread(self.state.advance, files.values(), dot, saved_at)
+            changed_at = now if has_edits else self.state.time
+            state = await asyncio.to_thread(self.state.advance, files.values(), dot, changed_at)
             await self._set_state(state.with_folders(folders))
         self._changes_recorded = noticed
 

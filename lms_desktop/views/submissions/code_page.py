@@ -208,7 +208,9 @@ class CodePage(Page):
         place = self._route.item
         if not isinstance(place, CaretPlace) or place.name not in names:
             required = self.workspace.row.content.required_files
-            place = CaretPlace(choose_first_file(names, self.results.suite, required), 0)
+            starters = {file.entry.name for file in self.workspace.state.files if file.is_starter}
+            own = [name for name in names if is_program(name) and name not in starters]
+            place = CaretPlace(choose_first_file(own or names, self.results.suite, required), 0)
         await self.source.show_file(place.name)
         if (editor := self.source.editor) is not None:
             editor.move_caret(place.position)

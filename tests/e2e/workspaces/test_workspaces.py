@@ -615,3 +615,36 @@ async def test_collecting_after_the_due_date_keeps_an_on_time_submission(compute
     assert work.skip_reason == ""
     with patch.object(staff, "now_ms", return_value=work.row.due + DAY_MS):
         assert (await computers.preview()).skip_reason == "Already submitted"
+
+
+@async_test
+async def test_a_workspace_continues_from_an_uploaded_program(computers: Computers) -> None:
+    await computers.upload({"main.py": "from home", "shapes.py": "square"})
+    workspace = await computers.open("a")
+    assert contents(workspace) == STARTER | {"main.py": "from home", "shapes.py": "square"}
+    assert (await computers.preview()).skip_reason == "Already submitted"
+
+    await workspace.delete_file("shapes.py")
+    await save(workspace, {"main.py": "in class"})
+    assert contents(await computers.open("b")) == STARTER | {"main.py": "in class"}
+
+    await computers.upload({"main.py": "finished"})
+    await workspace.open()
+    (conflict,) = workspace.conflicts
+    assert contents(workspace) == STARTER | {"main.py": "finished", conflict: "in class"}
+
+
+@async_test
+async def test_unwritten_code_never_replaces_what_she_wrote_elsewhere_later(computers: Computers) -> None:
+    first = await computers.open("a")
+    await first.buffers.load("main.py")
+    with patch.object(working_copies, "replace_file", side_effect=OSError("No space left on device")):
+        first.buffers.edit("main.py", "unwritten")
+        await first.buffers.flush()
+        first.keep_unwritten()
+        first.buffers.by_name.clear()
+    await first.session.local_autosaves.flush()
+    await save(await computers.open("b"), {"main.py": "later"})
+    again = await computers.open("a")
+    (conflict,) = again.conflicts
+    assert contents(again) == STARTER | {"main.py": "later", conflict: "unwritten"}

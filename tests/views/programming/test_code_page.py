@@ -1,17 +1,20 @@
 """A student writes, runs and submits a program in the app, and nothing that she types is lost."""
 
 import errno
+from unittest.mock import Mock
 
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 
 from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
 from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.files import local_autosaves
 from lms_desktop.client.programming.suites import save_suite
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.client.submissions.submit import open_own_submission, prepare_submission, submit_files
 from lms_desktop.client.workspaces import buffers
+from lms_desktop.system import filesystem
 from tests.e2e.lab import sign_in
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.forms import write
@@ -171,3 +174,38 @@ def test_code_that_cannot_be_written_is_kept_and_never_called_saved(open_app, tm
         assert zofia.find("code.text").code == "precious\n"
     assert zofia.run(zofia.window.shell.lesson_end._save_work())
     assert on_disk(zofia) == {"main.py": b"precious\n"}
+
+
+def test_code_that_cannot_be_written_outlasts_the_next_users_session(open_app, tmp_path, monkeypatch):
+    def fail(*_arguments):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia, [write(tmp_path / "main.py")])
+    open_editor(zofia, assignment)
+    with monkeypatch.context() as full_disk:
+        full_disk.setattr(working_copies, "replace_file", fail)
+        full_disk.setattr(local_autosaves, "filesystem", Mock(wraps=filesystem, write_atomically=fail))
+        type_lines(zofia, "precious")
+        zofia.wait_for_text("Not saved")
+        zofia.window.switch_user()
+        zofia.wait_until(lambda: zofia.window.sign_in_view.isVisible())
+        sign_out(zofia.sign_in("mia"))
+    zofia.sign_in("zofia")
+    assert open_editor(zofia, assignment).code == "precious\n"
+    assert on_disk(zofia) == {"main.py": b"precious\n"}
+    assert zofia.run(zofia.window.session.local_autosaves.names("unwritten")) == []
+
+
+def test_the_editor_opens_the_program_that_she_uploaded(open_app, tmp_path):
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia, [write(tmp_path / "main.py")])
+    session = zofia.window.session
+    (tmp_path / "mine.py").write_text("print('from home')")
+    prepared = zofia.run(prepare_submission(session, assignment=assignment, paths=[tmp_path / "mine.py"]))
+    zofia.run(
+        session.wait_for_outcome(
+            zofia.run(submit_files(session, assignment=assignment, prepared=prepared)), ""
+        )
+    )
+    assert open_editor(zofia, assignment).code == "print('from home')"
