@@ -13,6 +13,7 @@ from lms_desktop.client.autosaves.synced_autosaves import ValueSubject, decrypt_
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.lessons.steps import Poll, is_correct
+from lms_desktop.client.quizzes.timing import cluster_time
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.latest_values import GetValues
@@ -22,6 +23,13 @@ from lms_desktop.school.lessons import ANSWER_TOPIC, ANSWER_TTL_S, answer_slot
 STRAGGLER_S: Final = 0.15
 """How long a read waits for other replicas once a storage node has answered. One of them may be dead."""
 _PADDED_BYTES: Final = 300
+
+
+async def poll_time(session: Session) -> int:
+    """Return the time (Unix ms) that orders answers and Reveal. Computers' own clocks differ by seconds."""
+    if session.link.node is not None and session.link.node.remote:  # A gateway does not tell the leader's.
+        return await session.now_ms()
+    return await cluster_time(session)
 
 
 class PollAnswer(ItemPlaintext):
@@ -68,9 +76,13 @@ class AnswerCollector:
         }
         return {student: response for student, response in latest.items() if response.is_answered}
 
+    def given_at(self, student: int) -> int:
+        """Return when a student's last answer was given (Unix ms), or 0."""
+        return next((each.given_at for each in reversed(self._answers) if each.student == student), 0)
+
     async def read(self) -> None:
         """Fetch the answers that are new or changed."""
-        now = await self._session.now_ms()
+        now = await poll_time(self._session)
         values, self.is_reachable = await read_replicas(
             self._session, self._query, thorough=False, straggler_s=STRAGGLER_S
         )
@@ -144,6 +156,11 @@ class OwnPollAnswer:
 
     def _describe_outcome(self, poll: Poll, response: Response | None) -> tuple[str, str]:
         key = poll.content.key
+        if response is not None and (self._is_late(poll) or not self.is_sent):
+            text = _("Your answer did not arrive in time.")
+            if key is not None:
+                text += " " + _("Correct answer: {answer}").format(answer=poll.describe_key(key))
+            return text, "warning"
         if key is None:
             return _("This question is closed."), ""
         verdict = None if response is None else is_correct(key, response)
@@ -154,12 +171,23 @@ class OwnPollAnswer:
             return _("Correct answer: {answer}").format(answer=answer), ""
         return _("Not quite. Correct answer: {answer}").format(answer=answer), "danger"
 
+    def needs_sending(self, poll: Poll) -> bool:
+        """Return whether to call `send` again. An answer given in time counts whenever it arrives."""
+        return self.response is not None and not self.is_sent and not self._is_late(poll)
+
+    def _is_late(self, poll: Poll) -> bool:
+        if poll.is_open:
+            return False
+        ended_at = poll.content.ended_at
+        return not self._given_at or (ended_at is not None and self._given_at > ended_at)
+
     async def load(self) -> None:
         """Find an answer from another computer or sign-in, unless the student has answered here."""
         await self._stored.read()
         if self.response is None:
             self.response = self._stored.responses().get(self._session.person.number)
             self.is_sent = self.response is not None and self._stored.is_reachable
+            self._given_at = self._stored.given_at(self._session.person.number)
 
     def choose(self, option: int) -> None:
         """Select an option or, if the poll takes several, switch it on or off. Call `send` next."""
@@ -197,7 +225,7 @@ class OwnPollAnswer:
         poll = self._poll
         async with self._lock:  # Versions must be numbered in the order of the student's clicks.
             if not self._given_at:  # A retry must not make the answer look late.
-                self._given_at = await session.now_ms()
+                self._given_at = await poll_time(session)
             given_at = self._given_at
             locale = "" if poll.field.options else (await get_course(session, poll.course)).locale.tag
             assert self.response is not None

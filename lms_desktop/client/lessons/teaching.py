@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.items import AnyBody
 from lms_desktop.assessment.prompts import Response
-from lms_desktop.client.lessons.answers import AnswerCollector
+from lms_desktop.client.lessons.answers import AnswerCollector, poll_time
 from lms_desktop.client.lessons.questions import PollQuestion, choice_key
 from lms_desktop.client.lessons.steps import Poll, is_correct
 from lms_desktop.client.lessons.totals import PollResult, count_answers
@@ -174,7 +174,7 @@ async def close_poll(session: Session, poll: Poll) -> WriteResult:
 
 
 async def _finish(session: Session, poll: Poll, content: LessonPoll) -> WriteResult:
-    content = replace(content, ended_at=content.ended_at or await session.now_ms())
+    content = replace(content, ended_at=content.ended_at or await poll_time(session))
     sent, _saved = await asyncio.gather(  # Count at once, even if the step has to wait for a quorum.
         save_record(session, content, course=poll.course, slot=poll.id),
         _save_totals(session, replace_fields(poll, content=content)),

@@ -252,7 +252,7 @@ class LessonBar(QFrame):
             self._show_answer()
             if answer.is_sent:
                 announce(self, self._status.text())
-            if answer.is_sent or self._poll is None or not self._poll.is_open:
+            if self._poll is None or not answer.needs_sending(self._poll):
                 return
             await asyncio.sleep(RETRY_S)
 

@@ -35,7 +35,7 @@ async def _own_answer(app: App, session: Session, poll: Poll) -> OwnPollAnswer:
             await answer.load()
         return answer
     answer = app.poll_answer
-    if answer.response is not None and not answer.is_sent and poll.is_open:
+    if answer.needs_sending(poll):
         with contextlib.suppress(ClientError):  # The bar says that it is not sent.
             await answer.send()
     return answer

@@ -1,6 +1,6 @@
 """Questions to the class, on real nodes."""
 
-from contextlib import closing
+from contextlib import closing, suppress
 from unittest.mock import patch
 
 import pytest
@@ -16,11 +16,11 @@ from lms_desktop.client.courses.copy import copy_course, preview_copy
 from lms_desktop.client.courses.course import archive_course, get_assignment, unenrol
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.staff import set_staff
-from lms_desktop.client.errors import CommandRejectedError
+from lms_desktop.client.errors import CommandRejectedError, NodeUnreachableError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
-from lms_desktop.client.lessons import teaching
+from lms_desktop.client.lessons import answers, teaching
 from lms_desktop.client.lessons.answers import AnswerCollector, OwnPollAnswer
 from lms_desktop.client.lessons.questions import (
     bank_question,
@@ -72,6 +72,12 @@ async def shifted(session, ms):
     return patch.object(session, "now_ms", return_value=await session.now_ms() + ms)
 
 
+async def answer_with_fast_clock(student, option):
+    """Answer as on a computer that is a minute ahead, and cannot reach the leader to learn the time."""
+    with patch.object(answers, "poll_time", return_value=await student.now_ms() + 60_000):
+        return await answer_poll(student, option)
+
+
 async def finish_poll(room):
     await ask(room)
     await teaching.reveal(room.instructor, await answer_poll(room.students[0], 1))
@@ -112,8 +118,7 @@ async def test_the_key_is_secret_until_reveal_and_an_answer_is_secret_from_class
 async def test_the_last_answer_counts_once_even_after_a_computer_with_a_fast_clock(classroom):
     mia, yusuf = classroom.students
     await ask(classroom)
-    with await shifted(mia, 60_000):
-        await answer_poll(mia, 0)
+    await answer_with_fast_clock(mia, 0)
     elsewhere = await sign_in(classroom.school, "mia")
     await answer_poll(elsewhere, 2)
     await answer_poll(yusuf, 2)
@@ -155,8 +160,7 @@ async def test_an_answer_after_reveal_changes_neither_the_chart_nor_the_totals(c
     teacher = classroom.instructor
     mia, yusuf = classroom.students
     await ask(classroom)
-    with await shifted(mia, 60_000):  # A fast clock does not make an answer late.
-        poll = await answer_poll(mia, 0)
+    poll = await answer_with_fast_clock(mia, 0)  # That does not make it late.
     watching = await count_poll(teacher, poll)
     await teaching.reveal(teacher, poll)
     await eventually(lambda: is_synced(teacher))
@@ -165,6 +169,13 @@ async def test_an_answer_after_reveal_changes_neither_the_chart_nor_the_totals(c
         late.choose(1)
         await late.send()
     revealed = (await load_step(teacher, classroom.course)).poll
+    elsewhere = OwnPollAnswer(yusuf, revealed)
+    await elsewhere.load()
+    for answer in (late, elsewhere):
+        assert answer.describe(revealed) == (
+            "Your answer did not arrive in time. Correct answer: B",
+            "warning",
+        )
     await watching.read()
     await watching.load(revealed)
     expected = PollTotals(1, 0, (1, 0, 0, 0))
@@ -207,7 +218,7 @@ async def test_a_graded_quiz_leaves_out_a_question_whose_answer_a_lesson_reveale
     review = SharingReview()
     quiz = await load_quiz(teacher, await publish_quiz_draft(bank, random_id(), draft, review=review))
     assert (await load_staff_questions(teacher, quiz)).answer_key.sources == (ids[1],)
-    assert "in a lesson" in review.notes[0]
+    assert "A lesson has already revealed" in review.notes[0]
 
 
 @async_test
@@ -385,3 +396,25 @@ async def test_polls_survive_a_restore(classroom, tmp_path):
         await wait_for_voters((machine,))
         teacher = await sign_in(classroom.school, classroom.instructor.person.username, machine)
         assert await totals(teacher, classroom.course) == ONE_RIGHT
+
+
+@async_test
+async def test_an_answer_that_was_not_sent_is_called_correct_only_once_it_counts(classroom):
+    mia = classroom.students[0]
+    await ask(classroom)
+    poll = (await load_own_step(mia)).poll
+    own = OwnPollAnswer(mia, poll)
+    own.choose(1)
+    with (
+        await shifted(mia, 20_000),
+        patch.object(answers, "put_value", side_effect=NodeUnreachableError("")),
+        suppress(NodeUnreachableError),
+    ):
+        await own.send()
+    await teaching.reveal(classroom.instructor, poll)
+    revealed = (await load_own_step(mia)).poll
+    assert own.describe(revealed)[1] == "warning"
+    assert own.needs_sending(revealed)
+    await own.send()
+    assert own.describe(revealed) == ("Correct", "success")
+    assert (await count_poll(classroom.instructor, revealed)).verdicts == {mia.person.number: True}
