@@ -497,9 +497,12 @@ async def _corrected_card_items(session: Session) -> list[InboxItem]:
 
 async def _later_grade_items(session: Session) -> list[InboxItem]:
     """Return an item per subject and term. A class teacher gets one for each of her classes that takes it."""
-    title = _("Grades in {course} changed after they were issued for {term}: {names}")
     items = []
     for later in await load_later_grades(session):
+        if later.is_unnamed:
+            title = _("An extension or exemption in {course} changed after grades were issued for {term}")
+        else:
+            title = _("Grades in {course} changed after they were issued for {term}: {names}")
         by_page: dict[int, list[LaterGradeRow]] = {}
         for row in later.students:
             by_page.setdefault(later.course_id if row.is_own else row.tutor_group, []).append(row)

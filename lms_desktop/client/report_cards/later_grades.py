@@ -3,8 +3,9 @@
 No computer can know what is on a laptop that is off, so nothing can stop a card from being signed without
 it. Both teachers are told instead, until one of them acts (see `school.gradebook.later_grades`).
 
-Only the course's staff can read whom an exemption or extension is for. The class teacher is therefore not
-told of one, and her signature does not end that notice.
+Only the course's staff can read whom an exemption or extension is for, so a signature does not end their
+notice. The class teacher is told only that there is one, while she has cards to sign. She cannot tell it from
+an override that was reissued for new keys, which must not leave her a notice that nobody can end.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -35,6 +36,7 @@ from lms_desktop.school.gradebook.later_grades import (
     list_item_dates,
     list_later_grades,
     list_later_items,
+    list_later_overrides,
     list_setting_times,
 )
 from lms_desktop.school.gradebook.terms import SchoolTerm
@@ -46,11 +48,16 @@ _DatedItem = LaterItemRow | ItemDateRow | AssignmentEditRow
 
 @dataclass(frozen=True, slots=True)
 class LaterGrades:
-    """The students whose term grades from one course are older than a change to that term's grades."""
+    """The students whose term grades from one course are older than a change to that term's grades.
+
+    Attributes:
+        is_unnamed: The change is an exemption or extension that the user cannot read. It may be anybody's.
+    """
 
     course_id: int
     term: SchoolTerm
     students: Sequence[LaterGradeRow]
+    is_unnamed: bool = False
 
 
 class _Edit(NamedTuple):
@@ -153,6 +160,8 @@ async def load_later_grades(session: Session, course_id: int | None = None) -> l
         for row in rows:
             if students := await _find_students(session, row, history, later_items, overrides):
                 found.append(LaterGrades(course, terms[row.term], students))
+            if students := await _find_possibly_overridden(session, row, history):
+                found.append(LaterGrades(course, terms[row.term], students, is_unnamed=True))
     return found
 
 
@@ -210,6 +219,21 @@ async def _find_students(
         if changed_at:
             students.append(replace(row, changed_at=changed_at))
     return students
+
+
+async def _find_possibly_overridden(
+    session: Session, issued: IssuedTermRow, history: _CourseHistory
+) -> list[LaterGradeRow]:
+    """Return a class teacher's students with unsigned cards, if an override is newer than their grades."""
+    if issued.is_own or issued.closed_at is not None:
+        return []
+    assignments = {row.assignment for row in history.items if history.is_in_term(row, issued.term)}
+    overrides = await session.query(list_later_overrides, issued.course, issued.term)
+    arrived_at = max((row.timestamp for row in overrides if row.assignment in assignments), default=0)
+    if not arrived_at:
+        return []
+    rows = await session.query(list_later_grades, session.person.number, issued.course, issued.term, ())
+    return [replace(row, changed_at=arrived_at) for row in rows if row.seen_at == row.issued_at]
 
 
 def _last_overrides(

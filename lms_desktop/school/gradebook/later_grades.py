@@ -145,6 +145,25 @@ def list_assignment_edits(db: Database, course: int, since: int) -> list[Assignm
     return fetch_rows(AssignmentEditRow, db.execute(sql, arguments))
 
 
+class LaterOverrideRow(Row):
+    """When an assignment last got an extension or exemption, for a student whom only its staff can name."""
+
+    assignment: int
+    timestamp: int
+
+
+@query
+def list_later_overrides(db: Database, course: int, term: int) -> list[LaterOverrideRow]:
+    """Return those that are newer than every grade that a course has issued for a term."""
+    sql = f"""
+        SELECT assignment, max(timestamp) AS timestamp FROM school_overrides
+        WHERE course = :course AND timestamp > (
+            SELECT max(i.timestamp) FROM school_records d CROSS JOIN school_items i ON i.item = d.item
+            WHERE d.course = :course AND d.type IN {REPORT_TYPES_SQL} AND d.slot = :term)
+        GROUP BY assignment"""
+    return fetch_rows(LaterOverrideRow, db.execute(sql, {"course": course, "term": term}))
+
+
 class EditTimeRow(Row):
     """When a version of a record was written, which on a laptop can be long before it arrived."""
 

@@ -130,6 +130,20 @@ async def test_an_excusal_reaches_the_teacher_although_the_card_is_signed_withou
 
 
 @async_test
+async def test_an_excusal_reaches_the_class_teacher_before_she_signs(classroom):
+    year = await start_year(classroom)
+    await year.issue()
+    await excuse(classroom, classroom.assignment)
+    assert await critical_notices(year) == BOTH
+    (notice,) = (item for item in await load_inbox(year.tom) if item.kind.is_critical)
+    assert notice.title.startswith("An extension or exemption")
+    assert classroom.students[0].person.name not in notice.title
+
+    await year.issue()
+    assert await critical_notices(year) == [[], []]
+
+
+@async_test
 async def test_a_change_to_how_the_terms_work_counts_reaches_both_teachers(classroom):
     year = await start_year(classroom)
     staff = classroom.instructor
