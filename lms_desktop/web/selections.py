@@ -249,7 +249,10 @@ class SelectionStore:
                 files = [ChosenFile(name, file.data) for file, name in zip(files, names, strict=True)]
                 files.append(ChosenFile(ANSWER_FILE_NAME, answer))
             files.sort(key=lambda file: file.name)
-            upload = await self._uploads.add(assignment, selection.title, files, note)
+            is_attached = not answer and any(file.name == ANSWER_FILE_NAME for file in files)
+            upload = await self._uploads.add(
+                assignment, selection.title, files, note, is_answer_attached=is_attached
+            )
             await self._save(replace(selection, upload=upload))
             return notice
 

@@ -62,7 +62,7 @@ from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, ArrivalProof, ArrivalReceipt
 from lms_desktop.web.progress import updating
 from lms_desktop.web.storage import DeviceStorage
-from lms_desktop.wire import Count, Record, WireError, decode, encode
+from lms_desktop.wire import Count, Record, Since, WireError, decode, encode
 
 MIN_RETRY_S: Final = 2.0
 MAX_RETRY_S: Final = 300.0
@@ -91,7 +91,10 @@ class UploadStage(IntEnum):
 
 
 class StoredUpload(Record):
-    """An upload without the contents of its files. `queued_ms` is Unix time by the device's clock."""
+    """An upload without the contents of its files. `queued_ms` is Unix time by the device's clock.
+
+    See `SubmissionContent` for `is_answer_attached`.
+    """
 
     assignment: Count
     title: str
@@ -101,6 +104,7 @@ class StoredUpload(Record):
     queued_ms: Count
     stage: UploadStage
     error: str = ""
+    is_answer_attached: Annotated[bool, Since(3)] = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,14 +168,29 @@ class UploadQueue:
         self._wake = asyncio.Event()
         self._add_lock = asyncio.Lock()
 
-    async def add(self, assignment: int, title: str, files: Sequence[ChosenFile], note: str = "") -> str:
+    async def add(
+        self,
+        assignment: int,
+        title: str,
+        files: Sequence[ChosenFile],
+        note: str = "",
+        *,
+        is_answer_attached: bool = False,
+    ) -> str:
         """Store work durably, in place of the assignment's earlier unsent work, and return its ID."""
         check_count(len(files), MAX_SUBMISSION_FILES)
         check_size(sum(len(file.data) for file in files), limits.MAX_SUBMISSION_BYTES)
         check_comment(note)
         names = tuple(portable_paths([file.name.replace("/", "_") for file in files]))
         upload = StoredUpload(
-            assignment, title, note, names, _new_client_session(), _now_ms(), UploadStage.QUEUED
+            assignment,
+            title,
+            note,
+            names,
+            _new_client_session(),
+            _now_ms(),
+            UploadStage.QUEUED,
+            is_answer_attached=is_answer_attached,
         )
         owner = await self._owner()
         upload_id = random_bytes(8).hex()
@@ -213,7 +232,7 @@ class UploadQueue:
     async def typed_answer(self, upload_id: str) -> bytes | None:
         """Return an upload's typed answer, without reading its other files."""
         upload = await self._load(upload_id)
-        if upload is None or ANSWER_FILE_NAME not in upload.names:
+        if upload is None or upload.is_answer_attached or ANSWER_FILE_NAME not in upload.names:
             return None
         index = upload.names.index(ANSWER_FILE_NAME)
         return await self._storage.read(f"{await self._owner()}file/{upload_id}/{index}")
@@ -411,6 +430,7 @@ class UploadQueue:
                 upload.client_session,
                 upload.queued_ms,
                 erasure_stamp=int(stamp or 0),
+                is_answer_attached=upload.is_answer_attached,
             )
             return await resume_upload(
                 session,

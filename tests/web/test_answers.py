@@ -300,6 +300,13 @@ async def test_an_attached_file_keeps_its_name_unless_a_typed_answer_takes_it(cl
         assert (await tab.press("Submit", text="")).message == ""
         await eventually(lambda: not phone.has_files())
         assert (await read_version(phone.student, work, 1))[0] == {"answer.txt": b"Attached"}
+        await tab.open(f"assignment/{work}")
+        await tab.press("Edit your last version")
+        assert (await app.answers.open(work)).autosave.answer.text == ""
+        await tab.press("Submit", text="Typed")
+        await eventually(lambda: not phone.has_files())
+        files, _note = await read_version(phone.student, work, 2)
+        assert files == {"answer (2).txt": b"Attached", "answer.txt": b"Typed"}
         await tab.open(f"assignment/{await add_work(classroom)}")
         await tab.choose(ChosenFile("answer.txt", b"Attached"))
         assert "is sent as answer (2).txt" in (await tab.press("Submit", text="Typed")).message

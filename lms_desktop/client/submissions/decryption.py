@@ -31,6 +31,7 @@ class DecryptedSubmission(StoredFiles):
         super().__init__(session.link, version.manifest, key, files)
         self.version = version
         self.note = details.note
+        self.is_answer_attached = details.is_answer_attached
 
 
 async def load_file_list(

@@ -60,7 +60,7 @@ from lms_desktop.trust.receipts import (
     file_commitment,
     generate_file_nonce,
 )
-from lms_desktop.wire import Record, decode, encode
+from lms_desktop.wire import Record, Since, decode, encode
 
 MAX_COMMENT_CHARS = 4_000
 UPLOAD_KEY_PREFIX = "submit/"
@@ -109,6 +109,7 @@ class PreparedSubmission:
         is_attachment: The files accompany a typed answer, which `attach_to_answer` adds when they are sent.
         previous_answer: In that case, the typed answer of `previous`. It is not among `previous_files`.
         name_clash: Says what happens because both a typed answer and a file are named answer.txt, or "".
+        is_answer_attached: See `SubmissionContent`. `was_answer_attached` is the same for `previous`.
     """
 
     files: tuple[CheckedFile, ...]
@@ -126,10 +127,13 @@ class PreparedSubmission:
     is_attachment: bool = False
     previous_answer: FileEntry | None = None
     name_clash: str = ""
+    is_answer_attached: bool = False
+    was_answer_attached: bool = False
 
     def with_previous_files(self, files: Sequence[FileEntry]) -> "PreparedSubmission":
         """Return a copy that is compared with `files`, which are all those of the previous version."""
-        answers = [file for file in files if self.is_attachment and file.name == ANSWER_FILE_NAME]
+        may_have_answer = self.is_attachment and not self.was_answer_attached
+        answers = [file for file in files if may_have_answer and file.name == ANSWER_FILE_NAME]
         others = tuple(file for file in files if file not in answers)
         return dataclasses.replace(self, previous_files=others, previous_answer=next(iter(answers), None))
 
@@ -184,6 +188,7 @@ class PendingUpload(Record):
         queued_ms: When the student pressed Submit, in Unix milliseconds.
         missing_file: The name of a selected file that no longer exists, or empty.
         erasure_stamp: From when the student pressed Submit, so that a later erasure covers the work.
+        is_answer_attached: See `SubmissionContent`.
     """
 
     assignment: int
@@ -194,6 +199,7 @@ class PendingUpload(Record):
     queued_ms: int
     missing_file: str = ""
     erasure_stamp: ErasureStamp = 0
+    is_answer_attached: Annotated[bool, Since(3)] = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -355,8 +361,9 @@ async def empty_selection(
     if last is None:
         return empty
     try:
-        files = (await decrypt_own_details(session, last)).files
-        return dataclasses.replace(empty, previous=last).with_previous_files(files)
+        details = await decrypt_own_details(session, last)
+        compared = dataclasses.replace(empty, previous=last, was_answer_attached=details.is_answer_attached)
+        return compared.with_previous_files(details.files)
     except (CannotDecryptError, NodeRequestError):  # must not keep the student from submitting
         return dataclasses.replace(empty, previous_unavailable=True)
 
@@ -429,6 +436,7 @@ async def attach_to_answer(
         previous_files=tuple(sorted(previous, key=lambda file: file.name)),
         is_attachment=False,
         previous_answer=None,
+        is_answer_attached=answer is None and ANSWER_FILE_NAME in names,
     )
     return await _allow_replacing_lost_files(
         session, _with_files([*files, answer] if answer else files, whole)
@@ -720,7 +728,14 @@ async def _record_upload(
     title = (await get_assignment(session, assignment)).content.title
     stamp = await session.erasure_stamp()
     upload = PendingUpload(
-        assignment, title, note, prepared.files, client_session, queued_ms, erasure_stamp=stamp
+        assignment,
+        title,
+        note,
+        prepared.files,
+        client_session,
+        queued_ms,
+        erasure_stamp=stamp,
+        is_answer_attached=prepared.is_answer_attached,
     )
     autosaves = session.local_autosaves
     earlier = await autosaves.load_all(UPLOAD_KEY_PREFIX, PendingUpload)
@@ -759,6 +774,8 @@ async def _encrypt_and_queue(
             on_progress(SubmissionProgress(None, done, total))
 
     details, file_list = _describe_files(files, upload.note, nonce)
+    if row.content.kind.takes_text_and_files:
+        details = replace(details, is_answer_attached=upload.is_answer_attached)
     manifest = await upload_files(
         session.link,
         upload.files,

@@ -101,7 +101,8 @@ async def _repeats_last_version(
 ) -> bool:
     """Return whether the answer box only shows the last version's answer.txt, which may have been a file.
 
-    It was typed for certain if that version also has a file with the `numbered` name.
+    Nothing says so if it was collected, or submitted while the assignment took only files. It was typed for
+    certain if that version also has a file with the `numbered` name.
     """
     if attached.previous is None or any(file.name == numbered for file in attached.previous_files):
         return False
@@ -127,7 +128,8 @@ def _require_changed(prepared: PreparedSubmission) -> PreparedSubmission:
 
 async def load_typed_answer(session: Session, version: SubmissionRow) -> str:
     """Return the text of one of the student's submissions, or "" if it was not typed."""
-    return await read_typed_answer(await open_own_submission(session, version=version))
+    submission = await open_own_submission(session, version=version)
+    return "" if submission.is_answer_attached else await read_typed_answer(submission)
 
 
 async def read_typed_answer(submission: StoredFiles) -> str:

@@ -19,7 +19,7 @@ from lms_desktop.client.submissions.answer_autosaves import load_local_answers
 from lms_desktop.client.submissions.file_selection import ChosenFolder
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
 from lms_desktop.school.submissions.submissions import Submission, list_submission_versions
-from lms_desktop.wire import Record
+from lms_desktop.wire import Record, Since
 
 _SELECTION_KEY_PREFIX = "selection/"
 _MAX_EXCLUDED = 2_000
@@ -37,6 +37,7 @@ class SavedSelection(Record):
         excluded: The excluded files, from `pack_excluded`.
         folders: The folders that the files came from.
         typed_digest: The `TypedAnswer.digest` of the text in `typed`, or empty if it is unknown.
+        is_emptied: The student has removed all the files of `version`, so they are not selected again.
     """
 
     files: Annotated[tuple[CheckedFile, ...], Meta(max_length=10_000)]
@@ -46,6 +47,7 @@ class SavedSelection(Record):
     excluded: Annotated[_PackedExcluded, Meta(max_length=_MAX_EXCLUDED)] = ()
     folders: Annotated[tuple[ChosenFolder, ...], Meta(max_length=10_000)] = ()
     typed_digest: bytes = b""
+    is_emptied: Annotated[bool, Since(3)] = False
 
     def unpack_excluded(self) -> tuple[Excluded, ...]:
         """Return the excluded files."""

@@ -59,10 +59,11 @@ class FilePicker(QWidget):
             kind="link",
             on_click=on_previous,
         )
-        previous_hint = label(
+        self._keeps_previous = False
+        self._previous_hint = label(
             _("Your previous files are kept. Add only what is new or has changed."), wrap=True
         )
-        self._previous = wrap_layout(vbox(previous_hint, hbox(previous, None), gap=2))
+        self._previous = wrap_layout(vbox(self._previous_hint, hbox(previous, None), gap=2))
         self.setLayout(
             vbox(
                 self._required_label,
@@ -89,6 +90,11 @@ class FilePicker(QWidget):
         is_attachment = content.kind.takes_text_and_files
         restyle(self.drop_zone.choose, kind="" if is_attachment else "primary")
         self.drop_zone.choose.setIcon(icon("file") if is_attachment else icon("file", "on_accent"))
-        self._previous.setVisible(bool(details.versions) and not is_attachment)
+        self._keeps_previous = bool(details.versions) and not is_attachment
         relabel(self._text_button, _("Open your &typed answer") if has_text else _("&Type or paste text"))
         self._text_button.setVisible(not is_attachment and (has_text or accepts_typed_answer(content)))
+
+    def set_emptied(self, is_emptied: bool) -> None:
+        """Say that the last version's files are kept or, if the student has removed them, offer them back."""
+        self._previous.setVisible(is_emptied or self._keeps_previous)
+        self._previous_hint.setVisible(not is_emptied)

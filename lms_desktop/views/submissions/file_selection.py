@@ -71,13 +71,14 @@ class FileSelection(QWidget):
         self._temp_folders: list[Path] = []  # Files generated only for this submission.
         self._typed_file: Path | None = None  # The file generated from typed text.
         self._typed_digest = b""
+        self._emptied_at: int | None = None  # The latest version when the student removed every file.
         self._check_task: asyncio.Task[None] | None = None
         self.error_banner = self._build_error_banner(form)
         self.picker = FilePicker(
             self.add_files, self.typing_requested.emit, lambda: self._start_check(self._show_previous())
         )
         self.review = review = SelectionReview(context)
-        review.edited.connect(self.show_selection)
+        review.edited.connect(self._on_removed)
         review.add_button.clicked.connect(self._choose_files)
         review.combine_button.clicked.connect(self._combine_into_pdf)
         review.excluded_button.clicked.connect(self._review_excluded)
@@ -133,11 +134,12 @@ class FileSelection(QWidget):
         self._details = details
         self.refresh_edited_files()
         self.picker.show_assignment(details, has_text=bool(self._answer.text))
+        self.picker.set_emptied(self._is_emptied)
 
     def show_selection(self, prepared: api.PreparedSubmission, *, restored: bool = False) -> None:
         """Show the files, and save the selection unless it was `restored`."""
         if prepared.is_attachment and not (prepared.files or prepared.rejected or prepared.excluded):
-            self.start_over()
+            self._clear()
             return
         if not restored:
             self.context.run_in_background(self._save_selection(prepared))
@@ -145,8 +147,22 @@ class FileSelection(QWidget):
         self.review.show_selection(prepared)
         self.selected.emit()
 
+    def _on_removed(self, prepared: api.PreparedSubmission) -> None:
+        if prepared.removed and not prepared.files:
+            self._emptied_at = self._latest_version
+        self.show_selection(prepared)
+
+    @property
+    def _is_emptied(self) -> bool:
+        """Whether the student has removed the last version's files, which only she may then bring back."""
+        return self._emptied_at == self._latest_version
+
     def start_over(self) -> None:
-        """Clear the selection."""
+        """Clear the selection, and forget which files were removed."""
+        self._emptied_at = None
+        self._clear()
+
+    def _clear(self) -> None:
         self.context.run_in_background(self._save_selection(None))
         self._set_prepared(None)
         self._remove_temp_folders()
@@ -159,6 +175,7 @@ class FileSelection(QWidget):
 
         This also works after the page has closed.
         """
+        self._emptied_at = None
         self._set_prepared(None)
         self._remove_temp_folders()
         contents = [(chosen.path, chosen.file.sha256) for chosen in prepared.files]
@@ -169,6 +186,7 @@ class FileSelection(QWidget):
     def _set_prepared(self, prepared: api.PreparedSubmission | None) -> None:
         self.prepared = prepared
         if isValid(self):
+            self.picker.set_emptied(self._is_emptied)
             if self.isAncestorOf(self.window().focusWidget() or self.window()):
                 self.setFocus()  # Hiding the focused widget would move focus to the sidebar.
             self.picker.setVisible(prepared is None)
@@ -184,7 +202,7 @@ class FileSelection(QWidget):
         )
         self._typed_file = folder / ANSWER_FILE_NAME
         if self._details is not None and self._details.row.content.kind.takes_files:
-            prepared = await self._with_previous(prepared)
+            prepared = await self._with_previous_unless_removed(prepared)
             self._end_check()
         return prepared
 
@@ -220,11 +238,11 @@ class FileSelection(QWidget):
         self.tasks.start(compare(), key="compare")
 
     def start_from_previous(self) -> None:
-        """Select the files of the last version, unless the student has chosen some."""
+        """Select the files of the last version, unless the student has chosen some or removed those."""
 
         async def start() -> None:
             await self.tasks.wait_for("restore", "check")
-            if self.prepared is None and not self.is_locked:
+            if self.prepared is None and not (self.is_locked or self._is_emptied):
                 self._start_check(self._attach_previous())
 
         self.tasks.start(start(), key="previous")
@@ -255,6 +273,9 @@ class FileSelection(QWidget):
         selection = (await unsubmitted.load_selections(self.session)).get(self._assignment)
         if selection is None or self._check_task is not None:
             return
+        if selection.is_emptied:
+            self._emptied_at = selection.version
+            self.picker.set_emptied(self._is_emptied)
         if selection.files:  # as a check, so that files dropped meanwhile cannot overwrite the selection
             await self._start_check(self._restore_files(selection))
         if selection.unchecked:
@@ -283,7 +304,8 @@ class FileSelection(QWidget):
         self, prepared: api.PreparedSubmission | None, unchecked: Sequence[Path] = ()
     ) -> None:
         chosen = () if prepared is None or prepared.is_unchanged else prepared.files
-        if not (chosen or unchecked):
+        is_emptied = self._is_emptied and not (prepared and prepared.is_unchanged)
+        if not (chosen or unchecked or is_emptied):
             await unsubmitted.discard_selection(self.session, self._assignment)
         else:
             selection = unsubmitted.SavedSelection(
@@ -294,6 +316,7 @@ class FileSelection(QWidget):
                 unsubmitted.pack_excluded(prepared.excluded if prepared else ()),
                 prepared.folders if prepared else (),
                 self._typed_digest,
+                is_emptied,
             )
             await unsubmitted.save_selection(self.session, self._assignment, selection)
         self.context.refresh_status()
@@ -366,7 +389,7 @@ class FileSelection(QWidget):
         problem = ""
         if before is None:
             try:
-                prepared = await self._with_previous(prepared)
+                prepared = await self._with_previous_unless_removed(prepared)
             except ClientError as error:
                 problem = _("Your previous files could not be kept: {problem}").format(problem=error)
         else:
@@ -391,6 +414,9 @@ class FileSelection(QWidget):
         self.review.setEnabled(True)
         self._edited.setEnabled(True)
         self.checking_changed.emit()
+
+    async def _with_previous_unless_removed(self, prepared: api.PreparedSubmission) -> api.PreparedSubmission:
+        return prepared if self._is_emptied else await self._with_previous(prepared)
 
     async def _with_previous(self, prepared: api.PreparedSubmission) -> api.PreparedSubmission:
         """Add the previous version's files that are not replaced."""

@@ -298,7 +298,8 @@ async def _last_version(app: App, assignment: str, kind: FormInputs) -> _Work:
     if delivered := await app.uploads.last_delivered(int(assignment)):
         with contextlib.suppress(InvalidFileError):  # The school has just accepted it, and has the files.
             files = await app.uploads.files(delivered)
-            return _Work.split(files, await app.uploads.note(delivered), has_box=has_box)
+            is_typed = await app.uploads.typed_answer(delivered) is not None
+            return _Work.split(files, await app.uploads.note(delivered), has_box=has_box and is_typed)
     session = await app.session()
     details = await load_assignment_details(session, assignment=int(assignment))
     stored = await open_own_submission(session, version=details.versions[0])
@@ -308,7 +309,8 @@ async def _last_version(app: App, assignment: str, kind: FormInputs) -> _Work:
             _("Your last version contains folders."), hint=_("Open it on a school computer.")
         )
     files = [ChosenFile(file.name, await stored.read(file)) for file in wanted]
-    return _Work.split(files, stored.note, has_box=has_box)
+    is_typed = kind is FormInputs.TEXT or not stored.is_answer_attached
+    return _Work.split(files, stored.note, has_box=has_box and is_typed)
 
 
 async def reuse(app: App, *, assignment: str, title: str, pdf_name: str, inputs: str) -> Effect:
@@ -352,8 +354,10 @@ async def edit(app: App, *, assignment: str, title: str, pdf_name: str, inputs: 
     """Stop sending, and put the work back in the form."""
     answer = await app.answers.open(int(assignment))
     typed = answer.autosave.answer.text
-    has_box = FormInputs(inputs).takes_text or await app.uploads.typed_answer(upload) == typed.encode()
-    work = _Work.split(await app.uploads.files(upload), await app.uploads.note(upload), has_box=has_box)
+    sent = await app.uploads.typed_answer(upload)
+    has_box = FormInputs(inputs).takes_text or sent == typed.encode()
+    files = await app.uploads.files(upload)
+    work = _Work.split(files, await app.uploads.note(upload), has_box=has_box and sent is not None)
     if not await app.selections.reopen(int(assignment), upload):
         await _add_earlier_files(app, assignment, title, pdf_name, work.files)
     typed = answer.autosave.answer.text

@@ -722,6 +722,11 @@ class Story:
         await self._publish("unsent")
         essay = replace(self._assignment("typed"), submission_type=SubmissionType.TEXT_AND_FILES)
         self.ids["typed"] = (await course.add_assignment(staff, course=self.course, content=essay)).record_id
+        paths = [self.file("answer.txt")]
+        attached = await submit.prepare_submission(self.yusuf, assignment=self.ids["typed"], paths=paths)
+        whole = await submit.attach_to_answer(self.yusuf, attached, None)
+        item = await submit.submit_files(self.yusuf, assignment=self.ids["typed"], prepared=whole)
+        await self.yusuf.wait_for_outcome(item, "")
         typed = AnswerAutosave(mia, self.ids["typed"])
         await typed.load()
         typed.edit("Half an answer")

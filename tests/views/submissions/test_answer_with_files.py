@@ -233,10 +233,46 @@ def test_answer_txt_in_a_workspace_keeps_its_name(open_app: OpenApp, opened: lis
     assert newest_files(zofia, assignment) == {"answer.txt": b"41\r\n"}
     path.write_bytes(b"42\r\n")
     zofia.press("workspace.submit")
-    zofia.wait_for_text("answer.txt replaces the answer of your last version")
-    zofia.press("submission.submit", settle=False)
     zofia.wait_for_text("Version 2")
     assert newest_files(zofia, assignment) == {"answer.txt": b"42\r\n"}
+
+    zofia.press("submission.resubmit")
+    zofia.wait_for_text("Kept from your last version")
+    assert zofia.find("submission.answer").toPlainText() == ""
+
+
+def test_a_new_answer_txt_replaces_one_that_may_have_been_a_file(open_app: OpenApp, tmp_path: Path) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia)
+    submit_elsewhere(zofia, assignment, tmp_path, {"answer.txt": b"41"})
+    edit(zofia, assignment, submission_type=SubmissionType.TEXT_AND_FILES)
+    navigate(zofia, "assignment", assignment)
+    zofia.press("submission.resubmit")
+    attach(zofia, tmp_path / "answer.txt", b"42")
+    zofia.settle()
+    zofia.press("submission.submit")
+    zofia.wait_for_text("answer.txt replaces the answer of your last version")
+
+
+@pytest.mark.parametrize("kind", [SubmissionType.TEXT_AND_FILES, SubmissionType.FILES])
+@pytest.mark.parametrize("leaves_page", [False, True])
+def test_removed_files_stay_removed(open_app: OpenApp, tmp_path: Path, kind, leaves_page: bool) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia)
+    edit(zofia, assignment, submission_type=kind)
+    submit_elsewhere(zofia, assignment, tmp_path, {"wrong.txt": b"Wrong"})
+    navigate(zofia, "assignment", assignment)
+    zofia.press("submission.resubmit")
+    if kind is SubmissionType.FILES:
+        zofia.press("submission.previous")
+    zofia.press("submission.remove_previous")
+    if leaves_page:
+        navigate(zofia, "calendar")
+        navigate(zofia, "assignment", assignment)
+        zofia.press("submission.resubmit")
+        zofia.find("submission.previous")
+    attach(zofia, tmp_path / "right.txt", b"Right")
+    assert [each.file.name for each in zofia.page.submit_panel.selection.prepared.files] == ["right.txt"]
 
 
 def test_an_empty_document_beside_other_files_is_pointed_out(open_app: OpenApp, tmp_path: Path) -> None:
