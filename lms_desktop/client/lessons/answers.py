@@ -27,7 +27,8 @@ _PADDED_BYTES: Final = 300
 
 async def poll_time(session: Session) -> int:
     """Return the time (Unix ms) that orders answers and Reveal. Computers' own clocks differ by seconds."""
-    if session.link.node is not None and session.link.node.remote:  # A gateway does not tell the leader's.
+    node = session.link.node or await session.link.hello()
+    if node.remote:  # A gateway does not tell the leader's.
         return await session.now_ms()
     return await cluster_time(session)
 
