@@ -26,6 +26,8 @@ _NO_LONGER_NEEDED: Final = ("superseded", "erased")
 class UnsentAnswers(Record):
     """An attempt's signed values: its answers, and then the list of its uploads if it has any."""
 
+    SINCE = 3
+
     values: Annotated[tuple[bytes, ...], Meta(min_length=1, max_length=2)]
 
 

@@ -65,6 +65,8 @@ class UnwrittenFile(Record):
 class UnwrittenCode(Record):
     """The local autosave of the buffers that could not be written before the student left."""
 
+    SINCE = 3
+
     files: Annotated[tuple[UnwrittenFile, ...], Meta(max_length=MAX_SUBMISSION_FILES)]
 
 
