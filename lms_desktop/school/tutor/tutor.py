@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from lms_desktop.i18n import N_
 from lms_desktop.school import deadlines, limits
-from lms_desktop.school.courses.assignments import Assignment, require_course_assignment
+from lms_desktop.school.courses.assignments import Assignment, SubmissionType, require_course_assignment
 from lms_desktop.school.courses.courses import can_view_student_sql, is_enrolled, is_staff, require_staff
 from lms_desktop.school.courses.materials import Files, Material
 from lms_desktop.school.courses.plan import section_title_sql
@@ -432,28 +432,41 @@ def tutor_disabled_assignments(db: Database, course: int, now: int) -> frozenset
     return frozenset(assignment for (assignment,) in cursor)
 
 
-def current_assignments(db: Database, course: int, now: int) -> list[int]:
-    """Return the IDs of a course's assignments that have opened and are not yet due at `now` (Unix ms)."""
-    sql = """
-        SELECT a.assignment FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
-        WHERE a.course = :course AND NOT a.archived AND NOT a.closed
-            AND coalesce(r.opens <= :now, 1) AND :now / 60000 <= r.due / 60000"""
-    return [assignment for (assignment,) in db.execute(sql, {"course": course, "now": now})]
+def current_assignments(db: Database, course: int, student: int, now: int) -> list[int]:
+    """Return the IDs of the assignments that are not yet due, or that the student can still make up.
 
-
-def past_assignments(db: Database, course: int, assignment: int, now: int) -> list[int]:
-    """Return the IDs of a course's assignments that are closed or past their due date at `now` (Unix ms).
-
-    A student who asks on the page of `assignment` may be late, so that one counts only once it has closed.
-    Extensions are encrypted, so an assignment with any override never counts, as in `embargoed_solutions`.
+    `now` is Unix time in ms. Those that have not opened are left out.
     """
     sql = """
         SELECT a.assignment FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
-        WHERE a.course = :course AND NOT a.archived AND (a.closed OR r.closes / 60000 < :now / 60000
-            OR (r.due / 60000 < :now / 60000 AND a.assignment != :assignment))
+        WHERE a.course = :course AND NOT a.archived AND coalesce(r.opens <= :now, 1)
+            AND ((NOT a.closed AND :now / 60000 <= r.due / 60000) OR NOT EXISTS (
+                SELECT 1 FROM school_submissions s
+                WHERE s.assignment = a.assignment AND s.student = :student AND s.withdrawn IS NULL))"""
+    cursor = db.execute(sql, {"course": course, "student": student, "now": now})
+    past = set(past_assignments(db, course, 0, now))
+    return [assignment for (assignment,) in cursor if assignment not in past]
+
+
+def past_assignments(db: Database, course: int, assignment: int, now: int) -> list[int]:
+    """Return the IDs of a course's assignments that nobody can hand in any more at `now` (Unix ms).
+
+    Late work is accepted until an assignment has closed. Reading and work on paper need no closing date, so
+    they end with their due date, except for a student who is still asking on the page of `assignment`.
+    Extensions are encrypted, so an assignment with any override never counts, as in `embargoed_solutions`.
+    """
+    sql = """
+        SELECT a.assignment, r.submission_type, a.closed OR r.closes / 60000 < :now / 60000,
+            r.due / 60000 < :now / 60000 AND a.assignment != :assignment
+        FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
+        WHERE a.course = :course AND NOT a.archived
             AND NOT EXISTS (SELECT 1 FROM school_overrides o WHERE o.assignment = a.assignment)"""
     cursor = db.execute(sql, {"course": course, "assignment": assignment, "now": now})
-    return [past for (past,) in cursor]
+    return [
+        past
+        for past, submission_type, has_closed, is_overdue in cursor
+        if has_closed or (is_overdue and not SubmissionType(submission_type).kind.expects_work)
+    ]
 
 
 def published_documents(db: Database, course: int, assignment: int) -> frozenset[int]:

@@ -7,7 +7,7 @@ import pytest
 from lms_desktop.node.errors import PeerError
 from lms_desktop.protocol.peers import CancelRelayedQuestion, PollQuestionUpdates, RelayQuestion
 from lms_desktop.protocol.tutor import QuestionQueued
-from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
+from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, SubmissionType
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.schema import Command, derive_record_id
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode
@@ -263,7 +263,7 @@ async def commit(cluster: TutorCluster, command: Command) -> int:
     return derive_record_id(envelope.author, envelope.client_session, envelope.seq)
 
 
-def test_homework_is_open_until_it_is_due_and_on_its_own_page_until_it_closes() -> None:
+def test_homework_is_open_while_late_work_is_accepted() -> None:
     harness = Harness()
     school = harness.school
     hour_ago = now_ms() - 3_600_000
@@ -277,11 +277,13 @@ def test_homework_is_open_until_it_is_due_and_on_its_own_page_until_it_closes() 
     for title, (due, closes) in dates.items():
         content = Assignment(title, "Solve it.", None, due, "Europe/Oslo", 100, closes=closes)
         ids[title] = school.execute(school.instructor, AssignmentPublish(school.course, content))
+    reading = Assignment("reading", "", None, hour_ago, "UTC", 100, submission_type=SubmissionType.NONE)
+    ids["reading"] = school.execute(school.instructor, AssignmentPublish(school.course, reading))
     harness.apply()
 
     def past_titles(page: int) -> set[str]:
         harness.ask(assignment=page)
         return {title for title in ids if ids[title] in harness.sent[-1].past_assignments}
 
-    assert past_titles(0) == {"due", "closed"}
-    assert past_titles(ids["due"]) == {"closed"}
+    assert past_titles(0) == {"closed", "reading"}
+    assert past_titles(ids["reading"]) == {"closed"}

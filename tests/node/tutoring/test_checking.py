@@ -14,7 +14,12 @@ from lms_desktop.protocol.tutor import (
     RelevanceChecked,
     RelevanceReason,
 )
-from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, list_assignments
+from lms_desktop.school.courses.assignments import (
+    Assignment,
+    AssignmentClose,
+    AssignmentPublish,
+    list_assignments,
+)
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
 from lms_desktop.school.quizzes.quizzes import AttemptStart, SittingEnd
@@ -56,7 +61,7 @@ def test_checking_is_off_during_a_graded_attempt_in_any_course(classroom: Classr
         (TutorMode.ON, TutorHelpLevel.HINT),
     ],
 )
-def test_limit_of_an_assignment_applies_on_the_course_page_until_it_is_due(
+def test_limit_of_an_assignment_applies_on_the_course_page_until_it_is_due_and_submitted(
     classroom: Classroom, mode: TutorMode, steps: TutorHelpLevel
 ) -> None:
     world, course = classroom.world, classroom.course
@@ -64,8 +69,13 @@ def test_limit_of_an_assignment_applies_on_the_course_page_until_it_is_due(
     world.accept(
         classroom.instructor, TutorConfigure(course, assignment, None, mode, None, None, None, "", steps)
     )
+    world.accept(classroom.ann, world.make_submission(assignment))
+    later = START + 2 * DAY
     assert level(classroom, classroom.ann) is CheckingLevel.ARITHMETIC
-    assert level(classroom, classroom.ann, START + 2 * DAY) is CheckingLevel.FULL
+    assert level(classroom, classroom.ann, later) is CheckingLevel.FULL
+    assert level(classroom, classroom.bo, later) is CheckingLevel.ARITHMETIC, "he can still submit late"
+    world.accept(classroom.instructor, AssignmentClose(assignment, True))
+    assert level(classroom, classroom.bo, later) is CheckingLevel.FULL
 
 
 def test_limit_of_an_assignment_applies_on_its_own_page_after_it_is_due(classroom: Classroom) -> None:

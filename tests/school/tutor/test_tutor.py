@@ -175,8 +175,7 @@ def test_homework_stays_open_while_someone_may_have_an_extension(classroom: Clas
         return essay in tutor.past_assignments(world.db, classroom.course, page, now)
 
     assert not is_past(0, NOW)
-    assert is_past(0, NOW + HOUR)
-    assert not is_past(essay, NOW + HOUR), "late work is still accepted"
+    assert not is_past(0, NOW + HOUR), "late work is still accepted"
     assert is_past(essay, NOW + 2 * DAY)
     world.accept(classroom.instructor, make_override(essay, classroom.ann, NOW + 7 * DAY))
     assert not is_past(0, NOW + HOUR)
