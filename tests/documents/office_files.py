@@ -1,6 +1,7 @@
 """Builds small office documents. Everything that they hide contains the word `SECRET`."""
 
 import io
+import struct
 import zipfile
 from collections.abc import Mapping
 
@@ -244,9 +245,45 @@ def ods() -> bytes:
     return odf("spreadsheet", _odf_table(*TABLE) + _odf_table((SECRET,), style="Answers"))
 
 
+def compound_file(name: str, stream: bytes) -> bytes:
+    """An OLE object with one stream of up to 60 kB ([MS-CFB]), after the FAT and the directory."""
+
+    def entry(name: str, kind: int, child: int, start: int, size: int) -> bytes:
+        encoded = f"{name}\0".encode("utf-16-le")
+        return struct.pack("<64sHBB3i36xiQ", encoded, len(encoded), kind, 1, -1, -1, child, start, size)
+
+    count = max(8, -(-len(stream) // 512))  # A shorter stream would belong in the mini stream.
+    header = LEGACY[:8] + struct.pack("<16x5H10x8i", 0x3E, 3, 0xFFFE, 9, 6, 1, 1, 0, 4096, -2, 0, -2, 0)
+    fat = struct.pack(f"<{count + 2}i", -3, -2, *range(3, count + 2), -2)
+    directory = entry("Root Entry", 5, 1, -2, 0) + entry(name, 2, -1, 2, 512 * count)
+    sectors = [(header + bytes(4)).ljust(512, b"\xff"), fat.ljust(512, b"\xff"), directory.ljust(512, b"\0")]
+    return b"".join(sectors) + stream.ljust(512 * count, b"\0")
+
+
+def excel_97_object(shown_rows: int) -> bytes:
+    """A workbook with a number in each of A1 to A3, of which the page shows the first rows ([MS-XLS])."""
+
+    def record(kind: int, layout: str = "", *values: object) -> bytes:
+        return struct.pack(f"<HH{layout}", kind, struct.calcsize(f"<{layout}"), *values)
+
+    def workbook(sheet_offset: int) -> bytes:
+        return (
+            record(0x809, "HH12x", 0x600, 0x05)  # BOF
+            + record(0xE0, "20x")  # XF
+            + record(0x85, "I2xBxc", sheet_offset, 1, b"S")  # BoundSheet8
+            + record(0xDE, "2xHHBB", 0, shown_rows - 1, 0, 0)  # OleSize
+            + record(0x0A)  # EOF
+        )
+
+    numbers = b"".join(record(0x203, "HHHd", row, 0, 0, 50.0 + row) for row in range(3))
+    sheet = record(0x809, "HH12x", 0x600, 0x10) + numbers + record(0x0A)
+    return compound_file("Workbook", workbook(len(workbook(0))) + sheet)
+
+
 def with_embedded(workbook: bytes, *, in_chart: bool) -> bytes:
     """A Word file that embeds a workbook, as an object or as the data of a chart of A1:B2."""
-    link = _relationships("package", "/word/embeddings/data.xlsx")
+    kind = "oleObject" if workbook.startswith(LEGACY[:8]) else "package"
+    link = _relationships(kind, "/word/embeddings/data.xlsx")
     body = _wrap("w:p", "<w:r><w:t>Results</w:t></w:r>")
     parts = {"word/document.xml": _wrap(f"w:document {NAMESPACES}", _wrap("w:body", body))}
     if in_chart:

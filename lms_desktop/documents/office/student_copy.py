@@ -28,6 +28,7 @@ _PRIVATE_RELATIONSHIPS: Final = frozenset(
     }
 )
 _CONTENT: Final = ("t", "delText", "sym", "blip", "imagedata", "graphicData", "footnoteReference")
+_EMBEDDINGS: Final = ("package", "oleObject")
 _TEMPLATES: Final = ("sldLayout", "sldMaster", "notesMaster", "handoutMaster")
 
 
@@ -177,7 +178,7 @@ class StudentCopy(OfficePackage):
         workbooks = []
         for part, link in self._relationships():
             name = names.get(_target(part, link))
-            if _type(link) != "package" or name is None or _normalise(part) not in kept:
+            if _type(link) not in _EMBEDDINGS or name is None or _normalise(part) not in kept:
                 continue
             from lms_desktop.documents.office.embedded import has_unshown_content  # openpyxl loads slowly.
 

@@ -1,6 +1,7 @@
 """Students get files without notes, comments and hidden parts, unless their teacher includes them."""
 
 import io
+from pathlib import Path
 from unittest.mock import AsyncMock, patch
 
 import pytest
@@ -377,3 +378,24 @@ async def test_an_embedded_workbook_is_hidden_content_if_it_has_more_than_the_pa
     parts = unzipped(copy.path.read_bytes())
     assert "word/embeddings/data.xlsx" not in parts
     assert b"externalData" not in parts["word/charts/chart1.xml"]
+
+
+@async_test
+async def test_a_binary_object_needs_consent_unless_its_picture_shows_all_of_it(tmp_path):
+    objects = {
+        "cropped.docx": office_files.excel_97_object(shown_rows=2),
+        "hidden-sheet.docx": (Path(office_files.__file__).with_name("marks.xls")).read_bytes(),
+        "wrapped.docx": office_files.compound_file("Package", workbook_of(TABLE, ((SECRET,),))),
+        "document.docx": office_files.compound_file("WordDocument", SECRET.encode()),
+        "attached-file.docx": office_files.compound_file("\x01Ole10Native", b"\0\0\0\0\2\0marks.csv"),
+        "damaged.docx": office_files.LEGACY,
+        "plain-table.docx": office_files.excel_97_object(shown_rows=3),
+        "plain-wrapped.docx": office_files.compound_file("Package", workbook_of(TABLE)),
+        "plain-formula.docx": office_files.compound_file("Equation Native", b"x"),
+        "plain-bitmap.docx": office_files.compound_file("\x01Ole10Native", b"\0\0\0\0BM"),
+    }
+    contents = {name: with_embedded(data, in_chart=False) for name, data in objects.items()}
+    hidden = await find_in(tmp_path / "files", contents)
+    assert {name: (content.kinds, content.is_removable) for name, content in hidden.items()} == {
+        name: (("embedded",), False) for name in objects if not name.startswith("plain")
+    }
