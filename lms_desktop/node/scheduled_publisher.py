@@ -3,14 +3,25 @@
 Storage nodes try at staggered times, starting with the leader, whose clock timestamps the entry. An
 unresponsive node delays the others by one interval, and if two propose at once the first wins. A fast clock
 cannot publish early, because the rules use cluster time.
+
+Releases before 0.6.0 scheduled files with their speaker notes and other hidden content. A node cannot alter a
+draft, so it holds such a one back, and the next instructor to sign in cleans it (`clean_scheduled_files`).
 """
 
 import asyncio
 import logging
+import threading
+from collections.abc import AsyncIterator, Sequence
 from typing import Final
 
 from msgspec import Raw
 
+from lms_desktop.documents.office.conversion import (
+    UNCHECKED_PROBLEMS,
+    ConversionResult,
+    can_hide_content,
+    inspect_document,
+)
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.consensus.host import RaftHost
@@ -19,17 +30,25 @@ from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.school import rules
+from lms_desktop.school.courses.assignments import AssignmentPublish
 from lms_desktop.school.courses.drafts import DraftContent, DraftRow, draft_reference, list_due_drafts
+from lms_desktop.school.courses.earlier_schedules import is_earlier_schedule
+from lms_desktop.school.courses.materials import MaterialPublish
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope, encode_payload
 from lms_desktop.trust.item_encryption import EncryptionContext, decrypt_item, unwrap_item_key
 from lms_desktop.trust.manifest import PLAIN_CHUNK_BYTES, Manifest, chunk_hash
 from lms_desktop.trust.primitives import EncryptionKey, random_bytes
+from lms_desktop.trust.receipts import FileEntry
 from lms_desktop.wire import InvalidDataError, decode, encode
 
 RETRY_DELAY_S: Final = 30.0
 """The delay after a draft failed to decrypt or was rejected."""
 _log = logging.getLogger(__name__)
+
+
+class _HeldBackError(Exception):
+    """A draft's file has hidden content, or could not be checked for it."""
 
 
 class ScheduledPublisher:
@@ -48,6 +67,7 @@ class ScheduledPublisher:
         self._attempt_at: dict[int, float] = {}
         """The event loop time at which this node will try each due draft."""
         self._proposed: dict[int, Envelope] = {}
+        self._held_back: set[int] = set()
         self._task: asyncio.Task[None] | None = None
 
     async def close(self) -> None:
@@ -62,7 +82,10 @@ class ScheduledPublisher:
             return
         now = asyncio.get_running_loop().time()
         due = list_due_drafts(self._ledger.db, self._host.cluster_time_ms())
-        decryptable = [row for row in due if self._host.machine in _key_holders(row)]
+        self._held_back.intersection_update(row.draft for row in due)
+        decryptable = [
+            row for row in due if self._host.machine in _key_holders(row) and row.draft not in self._held_back
+        ]
         self._attempt_at = {
             row.draft: self._attempt_at.get(row.draft) or now + self._stagger_delay_s(row)
             for row in decryptable
@@ -87,7 +110,10 @@ class ScheduledPublisher:
             envelope = None
             try:
                 envelope = await self._envelope(row)
-            except (NodeError, InvalidDataError, KeyError) as error:
+            except _HeldBackError:
+                _log.warning("a scheduled draft may have hidden content, and waits for an instructor")
+                self._held_back.add(row.draft)
+            except (NodeError, OSError, InvalidDataError, KeyError) as error:
                 _log.warning("could not publish a scheduled draft: %s", error)
             if envelope is None:
                 self._attempt_at[row.draft] = asyncio.get_running_loop().time() + RETRY_DELAY_S
@@ -106,7 +132,7 @@ class ScheduledPublisher:
     async def _decrypt_draft(self, row: DraftRow) -> Command:
         """Decrypt a draft and its files, and return the command that publishes it.
 
-        Raises `NodeError`, `InvalidDataError`, or `KeyError` for an unknown command kind.
+        Raises `_HeldBackError`, `NodeError`, `InvalidDataError`, or `KeyError` for an unknown command kind.
         """
         context = EncryptionContext(DraftContent.TYPE, row.course, 0, row.author, row.client_session, row.seq)
         wrapped_key = next(
@@ -116,25 +142,35 @@ class ScheduledPublisher:
             wrapped_key.ciphertext, EncryptionKey(self._identity.curve.seed), row.commitment, context
         )
         draft = decode(DraftContent, decrypt_item(key, row.ciphertext, context))
-        if row.manifest is not None:
-            await self._decrypt_files(row.manifest, draft, row.course)
         reference = draft_reference(row.draft, draft)
         fields: list[object] = [row.course, Raw(draft.content), reference]
         if draft.quiz is not None:
             fields.append(draft.quiz)
-        return decode(rules.COMMAND_SPECS[draft.kind].command, encode(fields))
+        command = decode(rules.COMMAND_SPECS[draft.kind].command, encode(fields))
+        if row.manifest is not None:
+            if is_earlier_schedule(self._ledger.db, row.draft):
+                files = _list_files(command)
+                await _require_nothing_hidden(files, self._read_chunks(row.manifest, draft, row.course))
+            await self._store_files(self._read_chunks(row.manifest, draft, row.course))
+        return command
 
-    async def _decrypt_files(self, encrypted_manifest: bytes, draft: DraftContent, course: int) -> None:
-        """Store the draft's files as the plaintext blob that its content references."""
+    async def _read_chunks(
+        self, encrypted_manifest: bytes, draft: DraftContent, course: int
+    ) -> AsyncIterator[bytes]:
+        """Yield the plaintext of the draft's files."""
         online = self._host.transport.online_peers
         key = draft.file_key(course)
         digests = Manifest.decode(await self._swarm.fetch_manifest(encrypted_manifest, online)).hashes
-        hashes = []
-        size = 0
         for number, digest in enumerate(digests):
             ciphertext = await self._swarm.fetch_chunk(digest, online)
             last = number == len(digests) - 1
-            data = await asyncio.to_thread(key.decrypt_chunk, number, ciphertext, last=last)
+            yield await asyncio.to_thread(key.decrypt_chunk, number, ciphertext, last=last)
+
+    async def _store_files(self, chunks: AsyncIterator[bytes]) -> None:
+        """Store a draft's files as the plaintext blob that its content references."""
+        hashes = []
+        size = 0
+        async for data in chunks:
             hashes.append(chunk_hash(data))
             size += len(data)
             await asyncio.to_thread(self._store.put_chunk, hashes[-1], data)
@@ -153,3 +189,31 @@ class ScheduledPublisher:
 
 def _key_holders(row: DraftRow) -> set[int]:
     return {wrapped_key.key for wrapped_key in row.wrapped_keys}
+
+
+def _list_files(command: Command) -> Sequence[FileEntry]:
+    if isinstance(command, AssignmentPublish | MaterialPublish) and command.content.files is not None:
+        return command.content.files.files
+    return ()
+
+
+async def _require_nothing_hidden(files: Sequence[FileEntry], chunks: AsyncIterator[bytes]) -> None:
+    """Inspect the files, which `chunks` has one after the other. Raises `_HeldBackError`."""
+    unread = bytearray()
+    stop = threading.Event()
+    try:
+        for file in files:
+            while len(unread) < file.size and (chunk := await anext(chunks, b"")):
+                unread += chunk
+            if file.size and can_hide_content(file.name):
+                result = await asyncio.to_thread(_inspect, file, unread, stop)
+                if result.hidden or result.problem in UNCHECKED_PROBLEMS:
+                    raise _HeldBackError
+            del unread[: file.size]
+    finally:
+        stop.set()
+
+
+def _inspect(file: FileEntry, unread: bytearray, stop: threading.Event) -> ConversionResult:
+    # LibreOffice has no sandbox, so it must not run beside the node's keys.
+    return inspect_document(file.name, bytes(unread[: file.size]), stop, use_libreoffice=False)

@@ -12,6 +12,7 @@ from lms_desktop import wire
 from lms_desktop.client.courses import announcements, drafts, extensions
 from lms_desktop.client.courses.scheduled_files import clean_scheduled_files
 from lms_desktop.client.errors import FeatureUnavailableError
+from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.machines.updates import load_update_progress, upgrade_rules_version
 from lms_desktop.client.overview.inbox import load_inbox
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
@@ -20,7 +21,7 @@ from lms_desktop.client.submissions.unread_assignments import mark_assignment_se
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import AssignmentSeen
-from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.courses.materials import Material, MaterialRow, list_materials
 from tests.documents import office_files
 from tests.e2e.lab import HOUR_MS, Classroom, create_classroom, new_assignment, submit_file
 from tests.e2e.laptop import Laptop, create_laptop_node, join_laptop
@@ -139,3 +140,44 @@ async def test_files_that_were_scheduled_before_the_update_lose_their_hidden_con
     parts = office_files.unzipped(await stored.read(stored.files[0]))
     assert not any(office_files.SECRET.encode() in part for part in parts.values())
     assert [warning async for warning in clean_scheduled_files(teacher)] == []
+
+
+@pytest.mark.parametrize("room", [2], indirect=True)
+@async_test
+async def test_hidden_content_that_is_due_before_an_instructor_signs_in_is_held_back(room, tmp_path):
+    teacher = room.instructor
+    overdue = await teacher.now_ms() - HOUR_MS
+    contents = {
+        "deck.pptx": office_files.pptx(),
+        "marks.xlsx": office_files.xlsx(),
+        "table.xlsx": office_files.workbook_of(office_files.TABLE),
+    }
+    (tmp_path / "about.txt").write_text("This file comes first.")
+    for name, data in contents.items():
+        (tmp_path / name).write_bytes(data)
+        files = await drafts.validate_files([tmp_path / "about.txt", tmp_path / name])
+        with patch.object(drafts, "find_files_to_clean", AsyncMock(return_value=[])):  # as in 0.5.0
+            await drafts.save_draft(
+                teacher, course=room.course, content=Material(name), files=files, publish_at=overdue
+            )
+
+    async def published() -> dict[str, MaterialRow]:
+        rows = await teacher.query(list_materials, room.course, teacher.person.number)
+        return {row.content.title: row for row in rows if row.content.title in contents}
+
+    await eventually(published)  # The node takes the drafts in order, so it has seen them all.
+    for _sign_in in range(2):
+        await drafts.publish_overdue(teacher, course=room.course)
+    assert (await published()).keys() == {"table.xlsx"}
+
+    (warning,) = [warning async for warning in clean_scheduled_files(teacher)]
+    assert warning.startswith("“marks.xlsx” is no longer scheduled.")
+
+    async def has_deck() -> bool:
+        return "deck.pptx" in await published()
+
+    await eventually(has_deck)
+    files = (await published())["deck.pptx"].content.files
+    stored = StoredFiles(teacher.link, files.manifest, None, files.files, ())
+    parts = office_files.unzipped(await stored.read(stored.files[1]))
+    assert not any(office_files.SECRET.encode() in part for part in parts.values())

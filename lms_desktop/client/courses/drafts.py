@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from lms_desktop.client.courses.dates import require_ordered_dates
 from lms_desktop.client.courses.placement import Placement, hold_place, move, new_plan_id, reserve
 from lms_desktop.client.courses.previews import make_previews
-from lms_desktop.client.courses.staff_only import load_marks, save_included, save_marks
+from lms_desktop.client.courses.staff_only import load_included, load_marks, save_included, save_marks
 from lms_desktop.client.courses.stored_files import HiddenContentError, Reupload, check_stored_files
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.errors import (
@@ -43,6 +43,7 @@ from lms_desktop.client.files.hidden_content import find_files_to_clean, find_hi
 from lms_desktop.client.files.preflight import CheckedFile, check_size, inspect_all, raise_if_invalid
 from lms_desktop.client.keys.encryption import encrypt_item
 from lms_desktop.client.session import CommandRef, Session, WriteResult, encode_command
+from lms_desktop.documents.office.conversion import can_hide_content
 from lms_desktop.i18n import _
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import OutboxItem, ValidateCommand
@@ -59,6 +60,7 @@ from lms_desktop.school.courses.drafts import (
     draft_reference,
     schedule_commitment,
 )
+from lms_desktop.school.courses.earlier_schedules import list_earlier_schedules
 from lms_desktop.school.courses.materials import FileSet, Material, MaterialEdit, MaterialPublish, Preview
 from lms_desktop.school.courses.plan import list_plan_entries
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
@@ -614,8 +616,8 @@ def can_cancel_upload(item: OutboxItem) -> bool:
 async def publish_overdue(session: Session, *, course: int) -> None:
     """Publish scheduled drafts that are past their publication time.
 
-    This is the fallback for when every storage node that holds a draft's key is gone. It does nothing without
-    a quorum or during a clock alarm.
+    This is the fallback for when every storage node that holds a draft's key is gone, or holds it back for
+    files that staff have since accepted. It does nothing without a quorum or during a clock alarm.
     """
     scheduled = {
         row.draft: row.scheduled_at
@@ -629,11 +631,21 @@ async def publish_overdue(session: Session, *, course: int) -> None:
         return  # Staff may publish at any time, so a fast clock would publish early.
     cutoff = await session.now_ms() - PUBLISH_GRACE_MS
     if min(scheduled.values()) < cutoff:
+        earlier = {row.draft for row in await session.query(list_earlier_schedules, session.person.number)}
         for draft in await list_drafts(session, course=course):
+            if draft.number in earlier and await find_undecided_files(session, draft):
+                continue  # `clean_scheduled_files` runs at the same time, and tells the instructor.
             if scheduled.get(draft.number, cutoff) < cutoff:
                 # The draft may have been published meanwhile, or its files may be unavailable.
                 with suppress(CommandRejectedError, NodeRequestError, CannotDecryptError, HiddenContentError):
                     await publish(session, course=course, content=draft.content, draft=draft)
+
+
+async def find_undecided_files(session: Session, draft: Draft[Content]) -> set[bytes]:
+    """Return the SHA-256 hashes of a draft's files that can hide content, unless staff have accepted them."""
+    file_set = None if draft.is_quiz else get_files(draft.content)
+    hashes = {file.sha256 for file in (file_set.files if file_set else ()) if can_hide_content(file.name)}
+    return hashes - await load_included(session, draft.row.course, hashes)
 
 
 def _validate_dates(content: Content) -> None:

@@ -1,15 +1,15 @@
 """Checks the files of drafts that a release before 0.6.0 scheduled, and did not check for hidden content.
 
-Storage nodes publish a scheduled draft exactly as it was saved, so only an instructor's app can clean it.
+Storage nodes can publish a scheduled draft only exactly as it was saved, so they hold such a draft back until
+an instructor's app has cleaned it.
 """
 
 from collections.abc import AsyncIterator
 from contextlib import suppress
-from typing import Final
 
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.drafts import Content, Draft
-from lms_desktop.client.courses.staff_only import load_included, load_marks, save_included
+from lms_desktop.client.courses.staff_only import load_marks, save_included
 from lms_desktop.client.courses.stored_files import HELD_BACK_HINT, HiddenContentError, check_stored_files
 from lms_desktop.client.errors import (
     CannotDecryptError,
@@ -17,14 +17,10 @@ from lms_desktop.client.errors import (
     InvalidFileError,
     NodeRequestError,
 )
-from lms_desktop.client.files.preflight import can_hide_content
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.earlier_schedules import list_scheduled_before_version
+from lms_desktop.school.courses.earlier_schedules import list_earlier_schedules
 from lms_desktop.school.import_history import StaffOnly
-
-_CHECKING_VERSION: Final = 3
-"""From this rules version on, every app checks the files that it schedules."""
 
 
 async def clean_scheduled_files(session: Session) -> AsyncIterator[str]:
@@ -35,7 +31,7 @@ async def clean_scheduled_files(session: Session) -> AsyncIterator[str]:
     Raises:
         ClientError: The node failed.
     """
-    rows = await session.query(list_scheduled_before_version, session.person.number, _CHECKING_VERSION)
+    rows = await session.query(list_earlier_schedules, session.person.number)
     if not rows or not (await session.status()).quorum:  # Offline, a draft may be out of date.
         return
     await session.wait_for_keys()
@@ -43,7 +39,8 @@ async def clean_scheduled_files(session: Session) -> AsyncIterator[str]:
     for course_id in dict.fromkeys(row.course for row in rows):
         passed: set[bytes] = set()
         for draft in await drafts.list_drafts(session, course=course_id):
-            if draft.number not in draft_ids or not (hashes := await _find_undecided(session, draft)):
+            hashes = await drafts.find_undecided_files(session, draft) if draft.number in draft_ids else set()
+            if not hashes:
                 continue
             with suppress(CannotDecryptError, CommandRejectedError, InvalidFileError, NodeRequestError):
                 try:
@@ -54,12 +51,6 @@ async def clean_scheduled_files(session: Session) -> AsyncIterator[str]:
                     cancelled = _("“{title}” is no longer scheduled.").format(title=draft.content.title)
                     yield f"{cancelled} {error.message} {error.hint}"
         await save_included(session, course_id, passed)  # so that no later call reads them again
-
-
-async def _find_undecided(session: Session, draft: Draft[Content]) -> set[bytes]:
-    file_set = None if draft.is_quiz else drafts.get_files(draft.content)
-    hashes = {file.sha256 for file in (file_set.files if file_set else ()) if can_hide_content(file.name)}
-    return hashes - await load_included(session, draft.row.course, hashes)
 
 
 async def _replace_files(session: Session, draft: Draft[Content]) -> bool:

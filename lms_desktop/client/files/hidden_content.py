@@ -16,9 +16,14 @@ from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.files.blobs import read_checked
 from lms_desktop.client.files.clean_files import is_known_clean, remember_clean
 from lms_desktop.client.files.download import file_write_error
-from lms_desktop.client.files.preflight import CheckedFile, can_hide_content, inspect_content
+from lms_desktop.client.files.preflight import CheckedFile, inspect_content
 from lms_desktop.client.files.printouts import write_file
-from lms_desktop.documents.office.conversion import CLEANED_FORMATS, clean_document
+from lms_desktop.documents.office.conversion import (
+    CLEANED_FORMATS,
+    UNCHECKED_PROBLEMS,
+    can_hide_content,
+    clean_document,
+)
 from lms_desktop.file_types import file_extension
 from lms_desktop.i18n import N_, _
 from lms_desktop.trust.receipts import FileEntry
@@ -31,7 +36,6 @@ _KINDS: Final = {
     "comments": N_("comments"),
     "embedded": N_("embedded data that its pages do not show"),
 }
-_UNCHECKED_PROBLEMS: Final = ("legacy", "unconverted", "large", "limits")
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +75,7 @@ async def find_hidden_content(files: Sequence[CheckedFile]) -> list[HiddenConten
         is_repairable = result.problem == "damaged" and await asyncio.to_thread(
             zipfile.is_zipfile, entry.path
         )
-        if result.hidden or result.problem in _UNCHECKED_PROBLEMS or is_repairable:
+        if result.hidden or result.problem in UNCHECKED_PROBLEMS or is_repairable:
             is_removable = result.format in CLEANED_FORMATS and result.format == file_extension(
                 entry.file.name
             )

@@ -26,13 +26,14 @@ from lms_desktop.client.files.generated_files import GeneratedKind
 from lms_desktop.client.files.integrity import content_problem, name_problem
 from lms_desktop.documents.archives import MAX_ZIP_MEMBERS, central_directory_size
 from lms_desktop.documents.office.conversion import (
+    INSPECTED_TYPES,
     ConversionResult,
+    can_hide_content,
     inspect_document,
-    is_document,
     list_documents,
 )
 from lms_desktop.documents.pdf_check import MAX_PDF_PAGES, check_header_and_trailer
-from lms_desktop.file_types import FileType, file_extension, file_type
+from lms_desktop.file_types import file_extension, file_type
 from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext
 from lms_desktop.school import limits
 from lms_desktop.system.limited_process import (
@@ -70,7 +71,6 @@ READ_ERROR_MESSAGES = {
 }
 
 _CACHED_INSPECTIONS = 10_000
-_INSPECTED_TYPES = (FileType.OFFICE, FileType.HTML, FileType.NOTEBOOK, FileType.MARKDOWN)
 _DOCUMENT_WARNINGS = {
     "password": N_("The file is password-protected, so it has no preview and the tutor cannot read it."),
     "damaged": N_("The file is damaged, so it has no preview and the tutor cannot read it."),
@@ -201,18 +201,13 @@ async def inspect_all(paths: Sequence[Path]) -> list[CheckedFile | InvalidFileEr
 
 async def with_document_warning(entry: CheckedFile) -> CheckedFile:
     """Warn staff if a document cannot be opened."""
-    if entry.warning or file_type(entry.file.name) not in _INSPECTED_TYPES:
+    if entry.warning or file_type(entry.file.name) not in INSPECTED_TYPES:
         return entry
     try:
         problem = (await inspect_content(entry)).problem
     except InvalidFileError:
         return entry  # the upload will report the error
     return replace(entry, warning=_(_DOCUMENT_WARNINGS[problem])) if problem in _DOCUMENT_WARNINGS else entry
-
-
-def can_hide_content(name: str) -> bool:
-    """Return whether `inspect_content` looks into files of this type."""
-    return file_type(name) in _INSPECTED_TYPES or is_document(name)
 
 
 async def inspect_content(entry: CheckedFile) -> ConversionResult:

@@ -35,6 +35,9 @@ UNPREVIEWED_FORMATS: Final = (
     "rtf",
 )
 """The extensions of office documents that get no preview, but can have hidden content."""
+INSPECTED_TYPES: Final = (FileType.OFFICE, FileType.HTML, FileType.NOTEBOOK, FileType.MARKDOWN)
+UNCHECKED_PROBLEMS: Final = ("legacy", "unconverted", "large", "limits")
+"""The values of `ConversionResult.problem` after which a file that opens elsewhere may hide anything."""
 OLE_SIGNATURE: Final = b"\xd0\xcf\x11\xe0"
 _RAM_DISK: Final = "/dev/shm"
 
@@ -131,6 +134,11 @@ def is_document(name: str) -> bool:
     return has_preview or file_extension(name) in (*UNPREVIEWED_FORMATS, "zip")
 
 
+def can_hide_content(name: str) -> bool:
+    """Return whether `inspect_document` looks into files of this type."""
+    return file_type(name) in INSPECTED_TYPES or is_document(name)
+
+
 def list_documents(archive: zipfile.ZipFile) -> list[zipfile.ZipInfo]:
     """Return the entries of a ZIP archive that `is_document` accepts, without Office's lock files."""
     names = {info: zip_entry_name(info) for info in archive.infolist()}
@@ -149,13 +157,16 @@ def find_libreoffice() -> str | None:
     return shutil.which(str(on_windows) if os.name == "nt" else "soffice")
 
 
-def inspect_document(name: str, data: bytes) -> ConversionResult:
+def inspect_document(
+    name: str, data: bytes, stop: threading.Event | None = None, *, use_libreoffice: bool = True
+) -> ConversionResult:
     """Report the hidden content or problem of a document, notebook, Markdown, HTML or ZIP file. Blocking.
 
-    It may use LibreOffice, so it is only for staff uploads.
+    Args:
+        use_libreoffice: See `convert_document`.
     """
-    run = _run_with_libreoffice if is_legacy(name, data) and find_libreoffice() else _run
-    return run(ConversionRequest(name, data, "inspect"), CONVERSION_LIMITS, None)
+    run = _run_with_libreoffice if use_libreoffice and is_legacy(name, data) and find_libreoffice() else _run
+    return run(ConversionRequest(name, data, "inspect"), CONVERSION_LIMITS, stop)
 
 
 def clean_document(name: str, data: bytes, stop: threading.Event | None = None) -> bytes:
