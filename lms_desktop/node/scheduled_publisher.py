@@ -4,8 +4,9 @@ Storage nodes try at staggered times, starting with the leader, whose clock time
 unresponsive node delays the others by one interval, and if two propose at once the first wins. A fast clock
 cannot publish early, because the rules use cluster time.
 
-Releases before 0.6.0 scheduled files with their speaker notes and other hidden content. A node cannot alter a
-draft, so it holds such a one back, and the next instructor to sign in cleans it (`clean_scheduled_files`).
+A node can neither alter a draft nor read extensions, so it leaves two kinds for an instructor's app. These
+are files with hidden content that a release before 0.6.0 scheduled (`clean_scheduled_files`), and solutions
+to work that may have been extended since (`publish_overdue`).
 """
 
 import asyncio
@@ -34,6 +35,7 @@ from lms_desktop.school.courses.assignments import AssignmentPublish
 from lms_desktop.school.courses.drafts import DraftContent, DraftRow, draft_reference, list_due_drafts
 from lms_desktop.school.courses.earlier_schedules import is_earlier_schedule
 from lms_desktop.school.courses.materials import MaterialPublish
+from lms_desktop.school.courses.overrides import may_have_been_extended
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope, encode_payload
 from lms_desktop.trust.item_encryption import EncryptionContext, decrypt_item, unwrap_item_key
@@ -48,7 +50,7 @@ _log = logging.getLogger(__name__)
 
 
 class _HeldBackError(Exception):
-    """A draft's file has hidden content, or could not be checked for it."""
+    """Only an instructor's app can decide whether to publish a draft."""
 
 
 class ScheduledPublisher:
@@ -110,8 +112,8 @@ class ScheduledPublisher:
             envelope = None
             try:
                 envelope = await self._envelope(row)
-            except _HeldBackError:
-                _log.warning("a scheduled draft may have hidden content, and waits for an instructor")
+            except _HeldBackError as reason:
+                _log.info("a scheduled draft waits for an instructor: %s", reason)
                 self._held_back.add(row.draft)
             except (NodeError, OSError, InvalidDataError, KeyError) as error:
                 _log.warning("could not publish a scheduled draft: %s", error)
@@ -147,6 +149,10 @@ class ScheduledPublisher:
         if draft.quiz is not None:
             fields.append(draft.quiz)
         command = decode(rules.COMMAND_SPECS[draft.kind].command, encode(fields))
+        if isinstance(command, MaterialPublish) and command.content.solutions is not None:
+            solved = command.content.solutions.assignment
+            if may_have_been_extended(self._ledger.db, solved, row.draft, self._host.cluster_time_ms()):
+                raise _HeldBackError("it solves work that may have been extended")
         if row.manifest is not None:
             if is_earlier_schedule(self._ledger.db, row.draft):
                 files = _list_files(command)
@@ -208,7 +214,7 @@ async def _require_nothing_hidden(files: Sequence[FileEntry], chunks: AsyncItera
             if file.size and can_hide_content(file.name):
                 result = await asyncio.to_thread(_inspect, file, unread, stop)
                 if result.hidden or result.problem in UNCHECKED_PROBLEMS:
-                    raise _HeldBackError
+                    raise _HeldBackError("it may have hidden content")
             del unread[: file.size]
     finally:
         stop.set()

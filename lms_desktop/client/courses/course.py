@@ -10,7 +10,7 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from lms_desktop.client.courses.announcements import list_announcements
-from lms_desktop.client.courses.dates import require_ordered_dates
+from lms_desktop.client.courses.dates import get_last_deadlines, require_ordered_dates
 from lms_desktop.client.courses.drafts import (
     Content,
     Draft,
@@ -25,7 +25,7 @@ from lms_desktop.client.courses.drafts import (
 from lms_desktop.client.courses.kept_points import explain_lost_points
 from lms_desktop.client.courses.listed_work import load_listed_assignments
 from lms_desktop.client.courses.overrides import load_accommodations
-from lms_desktop.client.courses.solutions import get_last_deadlines, withhold
+from lms_desktop.client.courses.solutions import withhold
 from lms_desktop.client.courses.versions import get_stored_files, list_revisions, send_edit
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import StoredFiles

@@ -3,7 +3,7 @@
 Times are Unix time in ms. Shifts follow the wall clock, so they keep the time of day across daylight saving.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
 from typing import TypeVar
 
@@ -11,7 +11,8 @@ from msgspec.structs import replace
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
+from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.deadlines import NO_DUE_DATE, dates_are_ordered, from_local, load_zone, to_local
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.quizzes.bank import QuizDraft
@@ -87,3 +88,19 @@ def suggest_due_date(now_ms: int, zone: str, terms: Sequence[SchoolTerm] = ()) -
     ]
     times = (from_local(datetime(day.year, day.month, day.day, 17), zone) for day in days)
     return min(due for due in times if due > now_ms)
+
+
+def get_last_deadlines(
+    assignments: Iterable[AssignmentRow], accommodations: Accommodations
+) -> dict[int, int]:
+    """Return the last of each assignment's due date, closing date and extensions (Unix ms) by stable ID."""
+    extensions: dict[int, int] = {}
+    for accommodation in accommodations:
+        if accommodation.until is not None and not accommodation.exempt:
+            extensions[accommodation.assignment] = max(
+                accommodation.until, extensions.get(accommodation.assignment, 0)
+            )
+    return {
+        row.stable_id: max(row.content.closes or row.content.due, extensions.get(row.assignment, 0))
+        for row in assignments
+    }

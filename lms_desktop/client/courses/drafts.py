@@ -18,7 +18,8 @@ from typing import Any, Generic, TypeVar
 
 from msgspec.structs import replace
 
-from lms_desktop.client.courses.dates import require_ordered_dates
+from lms_desktop.client.courses.dates import get_last_deadlines, require_ordered_dates
+from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.courses.placement import Placement, hold_place, move, new_plan_id, reserve
 from lms_desktop.client.courses.previews import make_previews
 from lms_desktop.client.courses.staff_only import load_included, load_marks, save_included, save_marks
@@ -50,7 +51,12 @@ from lms_desktop.protocol.local import OutboxItem, ValidateCommand
 from lms_desktop.school import limits
 from lms_desktop.school.courses import drafts as school_drafts
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementPublish
-from lms_desktop.school.courses.assignments import Assignment, AssignmentEdit, AssignmentPublish
+from lms_desktop.school.courses.assignments import (
+    Assignment,
+    AssignmentEdit,
+    AssignmentPublish,
+    list_assignments,
+)
 from lms_desktop.school.courses.drafts import (
     DraftContent,
     DraftDelete,
@@ -65,11 +71,13 @@ from lms_desktop.school.courses.materials import FileSet, Material, MaterialEdit
 from lms_desktop.school.courses.plan import list_plan_entries
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.courses.sections import Section, SectionPublish
+from lms_desktop.school.deadlines import NO_DUE_DATE, end_of_minute
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
 from lms_desktop.school.import_history import StaffOnly
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.schema import AttachedBlob, encode_compact
+from lms_desktop.school.years import CourseScope
 from lms_desktop.system.filesystem import remove_folder
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.item_encryption import ENCRYPTED_CHUNK_BYTES, generate_item_key, wrap_item_key
@@ -616,8 +624,8 @@ def can_cancel_upload(item: OutboxItem) -> bool:
 async def publish_overdue(session: Session, *, course: int) -> None:
     """Publish scheduled drafts that are past their publication time.
 
-    This is the fallback for when every storage node that holds a draft's key is gone, or holds it back for
-    files that staff have since accepted. It does nothing without a quorum or during a clock alarm.
+    This is the fallback for when every storage node that holds a draft's key is gone, or has held it back
+    (`node.scheduled_publisher`). It does nothing without a quorum or during a clock alarm.
     """
     scheduled = {
         row.draft: row.scheduled_at
@@ -638,7 +646,24 @@ async def publish_overdue(session: Session, *, course: int) -> None:
             if scheduled.get(draft.number, cutoff) < cutoff:
                 # The draft may have been published meanwhile, or its files may be unavailable.
                 with suppress(CommandRejectedError, NodeRequestError, CannotDecryptError, HiddenContentError):
-                    await publish(session, course=course, content=draft.content, draft=draft)
+                    await _publish_or_postpone(session, draft)
+
+
+async def _publish_or_postpone(session: Session, draft: Draft[Content]) -> None:
+    """Publish an overdue draft. Solutions are scheduled again if a student still has time for the work."""
+    course_id = draft.row.course
+    solved = get_solved_assignment(draft.content)
+    if solved is not None:
+        assignments = await session.query(list_assignments, course_id)
+        accommodations = await load_accommodations(session, CourseScope(course=course_id))
+        deadline = get_last_deadlines(assignments, accommodations).get(solved, NO_DUE_DATE)
+        release_at = end_of_minute(deadline)
+        if deadline != NO_DUE_DATE and await session.now_ms() < release_at:
+            await save_draft(
+                session, course=course_id, content=draft.content, publish_at=release_at, draft=draft
+            )
+            return
+    await publish(session, course=course_id, content=draft.content, draft=draft)
 
 
 async def find_undecided_files(session: Session, draft: Draft[Content]) -> set[bytes]:

@@ -12,24 +12,7 @@ from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.school.courses.materials import Material, MaterialArchive, MaterialRow
-from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.courses.plan import list_plan_entries
-
-
-def get_last_deadlines(
-    assignments: Iterable[AssignmentRow], accommodations: Accommodations
-) -> dict[int, int]:
-    """Return the last of each assignment's due date, closing date and extensions (Unix ms) by stable ID."""
-    extensions: dict[int, int] = {}
-    for accommodation in accommodations:
-        if accommodation.until is not None and not accommodation.exempt:
-            extensions[accommodation.assignment] = max(
-                accommodation.until, extensions.get(accommodation.assignment, 0)
-            )
-    return {
-        row.stable_id: max(row.content.closes or row.content.due, extensions.get(row.assignment, 0))
-        for row in assignments
-    }
 
 
 def get_assignment_titles(

@@ -13,6 +13,7 @@ from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import require_assignment
 from lms_desktop.school.courses.courses import require_staff
+from lms_desktop.school.deadlines import MINUTE, NO_DUE_DATE
 from lms_desktop.school.encrypted_items import (
     ITEM_COLUMNS,
     EncryptedItem,
@@ -311,3 +312,21 @@ EXEMPT_SQL = "coalesce(u.exempt, r.selected_only)"
 def encode_accommodations(accommodations: Accommodations) -> str:
     """Encode accommodations as the JSON parameter of `ACCOMMODATIONS_CTE`."""
     return msgspec.json.encode(accommodations).decode()
+
+
+def may_have_been_extended(db: Database, stable_id: int, draft: int, now: int) -> bool:
+    """Return whether staff may have given anyone time beyond `now` (Unix ms) since they saved a draft.
+
+    Extensions are encrypted, so any newer override of the assignment with `stable_id` counts.
+    """
+    sql = """
+        SELECT 1 FROM school_drafts d
+        JOIN school_assignments a ON a.course = d.course AND a.stable_id = :stable_id
+        JOIN school_revisions r ON r.revision = a.revision
+        WHERE d.draft = :draft AND (
+            (r.position > d.position AND coalesce(r.closes, r.due) BETWEEN :minute AND :undated - 1)
+            OR EXISTS (
+                SELECT 1 FROM school_overrides o
+                WHERE o.assignment = a.assignment AND o.position > d.position))"""
+    params = {"stable_id": stable_id, "draft": draft, "minute": now - now % MINUTE, "undated": NO_DUE_DATE}
+    return db.execute(sql, params).fetchone() is not None

@@ -1,19 +1,33 @@
 """Solutions, drafts and tutor settings stay in force through editing, republishing and course copies."""
 
+from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
 from msgspec.structs import replace
 
-from lms_desktop.client.courses import copy, course, drafts, materials, solutions
-from lms_desktop.client.courses.dates import shift_by_days
+from lms_desktop.client.courses import copy, course, drafts, extensions, materials
+from lms_desktop.client.courses.dates import get_last_deadlines, shift_by_days
 from lms_desktop.client.tutor import tutor_settings
-from lms_desktop.school.courses.materials import Material, Solutions
+from lms_desktop.school.courses.materials import Material, Solutions, list_materials
 from lms_desktop.school.courses.overrides import Accommodation
+from lms_desktop.school.deadlines import end_of_minute
 from lms_desktop.school.tutor.tutor import TutorMode
 from tests.e2e.courses.solutions import SECRET, add_solutions, copy_course, is_on_disk
-from tests.e2e.lab import DAY_MS, Classroom, read_single_file
+from tests.e2e.lab import (
+    DAY_MS,
+    ONE_NODE,
+    Classroom,
+    copy_classroom,
+    edit_from_revision,
+    new_assignment,
+    read_single_file,
+)
+from tests.node.launcher import node_command, set_clock
 from tests.support.async_tests import async_test
 from tests.support.courses.course_items import add_material
+from tests.support.polling import eventually
+from tests.support.templates import Templates
 
 
 async def publish_drafts(classroom: Classroom, number: int) -> course.CourseDetails:
@@ -76,7 +90,7 @@ async def test_the_last_deadline_includes_extensions_except_those_of_exempt_stud
         Accommodation(row.assignment, 3, due + 9, True),
         Accommodation(row.assignment + 1, 1, due + 9, False),
     )
-    assert solutions.get_last_deadlines([row], allowances) == {row.stable_id: due + 2}
+    assert get_last_deadlines([row], allowances) == {row.stable_id: due + 2}
 
 
 @async_test
@@ -181,3 +195,47 @@ async def test_undoing_a_publication_keeps_the_uploaded_files(classroom: Classro
         await read_single_file(await course.open_material(staff, material=material.material))
         == SECRET.encode()
     )
+
+
+@pytest.fixture
+def room(templates: Templates, tmp_path: Path) -> Iterator[Classroom]:
+    """A classroom whose time is set with the file "clock" in `tmp_path`."""
+    set_clock(tmp_path / "clock", 0)
+    with copy_classroom(
+        templates, ONE_NODE, command=node_command(clock_file=str(tmp_path / "clock"))
+    ) as room:
+        yield room
+
+
+@async_test
+async def test_scheduled_solutions_wait_for_time_granted_later(room: Classroom, tmp_path: Path) -> None:
+    clock = tmp_path / "clock"
+    staff = room.instructor
+    now = await staff.now_ms()
+    work = {title: await new_assignment(room) for title in ("extended", "moved", "unchanged")}
+    for title, assignment in work.items():
+        content = Material(title, text=SECRET, solutions=Solutions(assignment))
+        await drafts.save_draft(staff, course=room.course, content=content, publish_at=now + 2 * DAY_MS)
+    later = now + 4 * DAY_MS
+    students = [room.students[0].person.number]
+    await extensions.grant_extension(
+        staff, assignment=work["extended"], students=students, due_ms=later, reason=""
+    )
+    await edit_from_revision(staff, await course.get_assignment(staff, work["moved"]), "Moved", later)
+
+    async def released() -> set[str]:
+        rows = await staff.query(list_materials, room.course, staff.person.number)
+        return {row.content.title for row in rows} & work.keys()
+
+    set_clock(clock, 3 * DAY_MS)
+    await eventually(released)  # The node takes the drafts in order, so it has seen them all.
+    await drafts.publish_overdue(staff, course=room.course)
+    assert await released() == {"unchanged"}
+    waiting = await drafts.list_drafts(staff, course=room.course)
+    assert [draft.row.scheduled_at for draft in waiting] == [end_of_minute(later)] * 2
+
+    async def are_all_released() -> bool:
+        return await released() == work.keys()
+
+    set_clock(clock, 5 * DAY_MS)
+    await eventually(are_all_released)
