@@ -5,8 +5,10 @@ imports in a running app after an upgrade has replaced the file.
 """
 
 import mmap
+import os
+import sys
+from contextlib import suppress
 from functools import cache
-from pathlib import Path
 
 import pyimod01_archive  # type: ignore[import-not-found]  # PyInstaller's archive reader
 
@@ -31,9 +33,25 @@ class Archive:
         return self._mapped[self._offset : self._offset + size]
 
 
+def open_movable(path: str, flags: int) -> int:
+    """Open a file for reading so that Windows Installer can still move it aside.
+
+    Otherwise an upgrade replaces the executable at once, but its modules only at the next restart.
+    """
+    if sys.platform == "win32":
+        import _winapi
+        import msvcrt
+
+        sharing = 0x1 | 0x4  # FILE_SHARE_READ and FILE_SHARE_DELETE
+        with suppress(OSError):  # Before Python 3.13, this call may fail for a path that is not ASCII.
+            handle = _winapi.CreateFile(path, _winapi.GENERIC_READ, sharing, 0, _winapi.OPEN_EXISTING, 0, 0)
+            return msvcrt.open_osfhandle(handle, flags)
+    return os.open(path, flags)
+
+
 @cache
 def mapped(path: str) -> mmap.mmap:
-    with Path(path).open("rb") as file:
+    with open(path, "rb", opener=open_movable) as file:
         return mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
 
 
