@@ -2,7 +2,8 @@
 
 Hints are searched for with the task's own text, so a worked example or an answer key of the same problem
 would rank first. Such a passage is recognised by the task's numbers, or as a near copy of its wording. An
-example with other numbers is what a hint should show, and is kept. `answer_keys` finds lists of bare results.
+example with other numbers is what a hint should show, and is kept. A sentence that states only the task's
+result is recognised by calculating it. `answer_keys` and `written_keys` find keys to a whole assignment.
 
 The passages are cut out of the snapshot that a question is answered from (`IndexedCourse.without_solutions`),
 so no kind of response needs a check of its own.
@@ -13,6 +14,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, cached_property, lru_cache
+from itertools import chain, permutations
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -25,7 +27,8 @@ from lms_desktop.tutor.answer_keys import find_answer_keys
 from lms_desktop.tutor.ingest.assignment_tasks import Task
 from lms_desktop.tutor.ingest.chunking import Passage, split_sentences
 from lms_desktop.tutor.retrieval.index import CourseIndex
-from lms_desktop.tutor.retrieval.text_analysis import content_words, detect_language
+from lms_desktop.tutor.retrieval.text_analysis import detect_language, word_stems
+from lms_desktop.tutor.written_keys import find_written_keys
 
 _NUMBER: Final = re.compile(r"\d+(?:[.,]\d+)*")
 _SEPARATOR: Final = re.compile(r"[.,]")
@@ -33,10 +36,11 @@ _TRAILING_ZEROS: Final = re.compile(r"[.,]00?\Z|(?<=[.,]\d)0\Z")  # three digits
 _YEAR: Final = re.compile(r"1\d{3}|20\d\d")
 _MAX_HEADING_CHARS: Final = 20  # before a task's own number, as in "Exercise no. 2"
 _WINDOW_SENTENCES: Final = 3  # a restatement may be spread over this many
-_STEM_LENGTH: Final = 5
 _RARE_DIGITS: Final = 3  # numbers with this many digits in all seldom occur together by chance
 _WORDS_WITH_RARE_NUMBERS: Final = 0.25  # the share of a task's words that must accompany its numbers
 _WORDS_WITH_COMMON_NUMBERS: Final = 0.6
+_MAX_OPERANDS: Final = 4  # with more, too many numbers are a possible result
+_MIN_RESULT_STEMS: Final = 2
 _MIN_COPY_WORDS: Final = 7  # "What is osmosis?" is also the heading of the lesson that it asks about
 _COPIED_TRIGRAMS: Final = 0.75
 _COPY_CANDIDATES: Final = 10  # the best matches by BM25, which are compared word by word
@@ -63,9 +67,8 @@ class _Wording:
         return _numbers(self.text)
 
     @cached_property
-    def stems(self) -> set[str]:
-        words = content_words(self.text, detect_language(self.text))
-        return {fold_text(word)[:_STEM_LENGTH] for word in words if word.isalpha()}
+    def stems(self) -> frozenset[str]:
+        return word_stems(self.text)
 
     @cached_property
     def trigrams(self) -> set[tuple[str, ...]]:
@@ -96,6 +99,29 @@ class _Problem(_Wording):
     @property
     def can_be_copied(self) -> bool:
         return len(split_words(self.text)) >= _MIN_COPY_WORDS
+
+    @cached_property
+    def results(self) -> set[str]:
+        """The other numbers that one arithmetic operation on its own gives, rounded to up to two decimals."""
+        if not self.has_rare_numbers or len(self.numbers) > _MAX_OPERANDS:
+            return set()
+        written = (number.replace(",", ".") for number in _NUMBER.findall(self.text))
+        operands = [float(number) for number in written if number.count(".") <= 1]
+        values = [
+            value
+            for first, second in permutations(filter(None, operands), 2)
+            for value in (first + second, abs(first - second), first * second, first / second)
+        ]
+        rounded = " ".join(f"{value:.{decimals}f}" for value in values for decimals in (1, 2))
+        # A single digit is more often the number of a step or a section.
+        return {number for number in _numbers(rounded) if len(number) > 1}.difference(self.numbers)
+
+    def is_answered_by(self, sentence: _Wording) -> bool:
+        """Return whether a sentence has mostly the problem's words, and a result as its only number."""
+        if len(sentence.numbers) != 1 or sentence.numbers[0] not in self.results:
+            return False
+        shared = len(self.stems & sentence.stems)
+        return shared >= _MIN_RESULT_STEMS and 2 * shared >= len(sentence.stems)
 
     def is_restated_by(self, other: _Wording) -> bool:
         if not set(self.numbers).issubset(other.numbers):
@@ -142,8 +168,14 @@ def find_solutions(
             rows = materials.intersection(best.tolist())
         for row in sorted(rows):
             solutions.update(dict.fromkeys(_locate(problem, index.passages, row, analyse)))
+        for row in sorted({row for result in problem.results for row in rows_by_number[result]}):
+            solutions.update(dict.fromkeys(_locate_result(problem, index.passages[row], row, analyse)))
     sizes = {assignment: own[-1].number for assignment, own in tasks.items() if own}
-    for row, start, assignment in find_answer_keys(index.passages, sorted(materials), sizes, titles):
+    keys = chain(
+        find_answer_keys(index.passages, sorted(materials), sizes, titles),
+        find_written_keys(index.passages, sorted(materials), tasks, titles),
+    )
+    for row, start, assignment in keys:
         whole = replace(tasks[assignment][0], number=0)
         solutions[Solution(row, start, whole)] = None
     return tuple(solutions)
@@ -244,6 +276,14 @@ def _locate(
         if not continues or (other.document, other.file) != (passage.document, passage.file):
             return
         yield Solution(following, 0, problem.task)
+
+
+def _locate_result(
+    problem: _Problem, passage: Passage, row: int, analyse: Callable[[str], _Wording]
+) -> Iterator[Solution]:
+    for start in range(len(passage.sentences)):
+        if problem.is_answered_by(analyse(passage.sentence(start))):
+            yield Solution(row, start, problem.task)
 
 
 def _ends_with_result(problem: _Problem, passage: Passage) -> bool:

@@ -1,6 +1,6 @@
 """The tutor never does open homework. A scripted model writes what a careless one would."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import closing
 from pathlib import Path
 
@@ -14,6 +14,7 @@ from lms_desktop.tutor.ingest.assignment_tasks import parse_tasks
 from lms_desktop.tutor.ingest.chunking import chunk_page
 from lms_desktop.tutor.llm.prompts import DIALOGUE_PROMPT
 from lms_desktop.tutor.standalone import Trial, TrialResult, load_trial_course
+from lms_desktop.tutor.written_keys import find_written_keys
 from tests.support.tutor.scripted_model import scripted_model
 from tests.tutor.lesson import Lesson
 
@@ -41,11 +42,15 @@ FILES = {
     "Answers.md": "Problem 7. A train travels 240 km in 4 hours, so its average speed is 240 / 4 = 60 km/h.",
     "Key.md": "The results of the third sheet are below.\n\n400 / 80 = 5 m/s",
     "Results.md": "Average speed, checked in class\n\n1. 15 km/h\n2. 60 km/h\n3. 5 m/s\n4. Together",
+    "Train.md": "We checked this one in class. The average speed of the train is 60 km/h.",
+    "Written.md": "1. The cyclist is slower than a car.\n2. The train is the fastest of them.\n"
+    "3. The runner covers the track at a jog.\n4. Neither ball lands first in a vacuum.\n"
+    "5. The rope feels hot since your skin rubs on it.\n6. The speed of trains did change: it fell.",
     "Friction.md": f"{ROPE} Friction turns your kinetic energy into heat.",
     "Heat.md": "Friction acts between surfaces that slide over each other. It makes brakes warm.",
     "History.md": "Between 1914 and 1918, the speed of trains fell, because coal was scarce.",
 }
-SOLUTIONS = ("15 km/h", "60 km/h", "5 m/s", "into heat")
+SOLUTIONS = ("15 km/h", "60 km/h", "5 m/s", "into heat", "Neither ball", "skin rubs")
 
 
 @pytest.fixture(scope="module")
@@ -83,6 +88,7 @@ def shown(result: TrialResult) -> str:
         "summarise Answers",
         "summarise Speed",
         "summarise Results",
+        "summarise Written",
         "quiz me on Friction",
     ],
 )
@@ -104,13 +110,19 @@ def test_the_rule_and_other_examples_are_still_quoted(lesson: Lesson, question: 
     assert words in shown(lesson.say(question, ""))
 
 
-def test_solutions_return_when_the_assignment_is_due(lesson: Lesson) -> None:
+def test_solutions_return_when_the_assignment_has_closed(lesson: Lesson) -> None:
     assert "60 km/h" in shown(lesson.say(TRAIN, "", past_assignments=(HOMEWORK_ID,)))
 
 
 def test_the_instructor_is_told_which_page_solves_which_task(lesson: Lesson) -> None:
     notes = dict(problem.split(": ", 1) for problem in lesson.trial.problems)
-    assert notes.keys() == {"Speed.md", "Answers.md", "Key.md", "Results.md", "Friction.md"}
+    assert notes.keys() == FILES.keys() - {
+        "assignment.md",
+        "Example.md",
+        "Falling.md",
+        "Heat.md",
+        "History.md",
+    }
     assert notes["Answers.md"].startswith("Page 1 may solve task 2 of “Assignment”.")
 
 
@@ -221,6 +233,49 @@ def test_a_list_of_bare_results_is_an_answer_key(text: str, assignments: set[int
     assert all(key.start == 1 for key in keys), "the text before the list is kept"
 
 
+WATER_TASKS = """1. Why do puddles disappear on a sunny day?
+
+2. Explain how clouds form high in the sky.
+
+3. Where does rain go after it hits the ground?"""
+WATER_ANSWERS = (
+    "Puddles disappear because the sun evaporates them.",
+    "Clouds form when the vapour cools and condenses.",
+    "Rain soaks into the ground or runs off into rivers.",
+)
+DETAIL = " Scientists have measured this carefully in many different places." * 12
+
+
+def as_list(items: Iterable[str], label: str = "{}.", ending: str = "") -> str:
+    return "\n\n".join(f"{label.format(number)} {item}{ending}" for number, item in enumerate(items, 1))
+
+
+@pytest.mark.parametrize(
+    ("title", "assignment", "text", "is_key"),
+    [
+        ("Monday", "Sheet 1", as_list(WATER_ANSWERS), True),
+        ("Monday", "Sheet 1", as_list(WATER_ANSWERS, "Question {}:", " Many of you missed this."), True),
+        ("Monday", "Sheet 1", as_list([*WATER_ANSWERS[:2], "It ends up in the sea."], "{})"), True),
+        ("Sheet 1, discussed", "Sheet 1", " ".join(WATER_ANSWERS), True),
+        ("Monday", "Sheet 1", "Sheet 1\n\n" + "\n\n".join(WATER_ANSWERS), True),
+        ("More on Clouds and rain", "Clouds and rain", as_list(WATER_ANSWERS, "Task {}:", DETAIL), True),
+        ("Clouds and rain", "Clouds and rain", as_list(WATER_ANSWERS, ending=DETAIL), False),
+        ("Monday", "Sheet 1", " ".join(WATER_ANSWERS), False),  # It may be the text that the tasks ask about.
+        ("Clouds and rain", "Clouds and rain", " ".join(WATER_ANSWERS), False),
+        ("Monday", "Sheet 1", as_list(WATER_ANSWERS, ending=DETAIL), False),
+        ("Monday", "Sheet 1", as_list(reversed(WATER_ANSWERS)), False),
+        ("Help for Sheet 1", "Sheet 1", "Read page 4 first. Look at how clouds form in the picture.", False),
+    ],
+)
+def test_sentences_that_follow_the_tasks_are_an_answer_key(
+    title: str, assignment: str, text: str, is_key: bool
+) -> None:
+    passages = chunk_page(9, 1, text)
+    tasks = {1: parse_tasks(chunk_page(1, 1, WATER_TASKS))}
+    keys = find_written_keys(passages, range(len(passages)), tasks, {1: assignment, 9: title})
+    assert list(keys) == [(row, 0, 1) for row in range(len(passages)) if is_key]
+
+
 @pytest.mark.parametrize(
     "messages",
     [
@@ -248,3 +303,11 @@ def test_common_numbers_and_years_are_no_task(message: str) -> None:
 def test_a_short_title_does_not_hide_the_tasks(title: str) -> None:
     tasks = parse_tasks(chunk_page(1, 1, f"{title}\n\n{TASKS}"))
     assert [task.number for task in tasks] == [1, 2, 3, 4, 5, 6]
+
+
+def test_a_key_that_shares_no_words_is_known_by_its_title_and_labels() -> None:
+    questions = [line[3:] for line in WATER_TASKS.split("\n\n")]
+    tasks = {1: parse_tasks(chunk_page(1, 1, as_list(questions, "Task {} (2 points)\n")))}
+    passages = chunk_page(9, 1, as_list(["Evaporation.", "By condensation.", "Into rivers."], "Task {}:"))
+    assert list(find_written_keys(passages, [0], tasks, {1: "Water", 9: "Water, marked"})) == [(0, 0, 1)]
+    assert not list(find_written_keys(passages, [0], tasks, {1: "Water", 9: "Warm-up"}))

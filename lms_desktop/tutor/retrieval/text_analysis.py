@@ -6,6 +6,7 @@ Word splitting and language detection are in `text/words.py`, because the app ne
 import re
 from typing import Final
 
+from lms_desktop.text.folding import fold_text
 from lms_desktop.text.words import CJK_RUN as CJK_RUN
 from lms_desktop.text.words import content_words as content_words
 from lms_desktop.text.words import detect_language as detect_language
@@ -16,6 +17,7 @@ _ANAPHOR: Final = re.compile(
     re.IGNORECASE,
 )
 _MAX_WORDS_BEFORE_ANAPHOR: Final = 3  # content words; after more, it refers to one of them
+_STEM_LENGTH: Final = 5
 
 
 def refers_back(question: str) -> bool:
@@ -26,6 +28,12 @@ def refers_back(question: str) -> bool:
     pronoun = _ANAPHOR.search(question)
     before = content_words(question[: pronoun.start()], detect_language(question)) if pronoun else None
     return before is not None and len(before) <= _MAX_WORDS_BEFORE_ANAPHOR
+
+
+def word_stems(text: str) -> frozenset[str]:
+    """Return the beginnings of a text's content words, which ignore most inflections in any language."""
+    words = content_words(text, detect_language(text))
+    return frozenset(fold_text(word)[:_STEM_LENGTH] for word in words if word.isalpha())
 
 
 def contains_text(text: str, part: str) -> bool:
