@@ -52,6 +52,8 @@ def main(model: str, context_length: int, slots: int, threads: int, cache_mib: i
         template = read_gguf_header(Path(model)).metadata.get("tokenizer.chat_template")
         if isinstance(template, str) and _TODAY.search(template):
             params.chat_template = _TODAY.sub(_FIXED_DATE, template)
+    params.fit_params = False  # it plans for GPUs, and parses the vocabulary twice more to do so
+    params.warmup = False  # `generation.warm_up` does that with the real instructions
     # A mapped file stays resident beside the repacked weights, and Windows could not replace it.
     params.load_mode = xllamacpp.llama_load_mode.LLAMA_LOAD_MODE_NONE
     try:
