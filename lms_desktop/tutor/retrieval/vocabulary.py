@@ -34,6 +34,7 @@ _MAX_ARTICLE_LETTERS: Final = 3  # attached to the word, as in Arabic and French
 _MIN_RESPELT_LETTERS: Final = 6
 _MAX_QUESTION_WORDS: Final = 64  # each unknown one is compared with the whole vocabulary
 _LANGUAGE_SAMPLE_TEXTS: Final = 50
+_NO_APOSTROPHES: Final = str.maketrans("", "", "'’")
 
 
 class Vocabulary:
@@ -60,10 +61,13 @@ class Vocabulary:
         return self._find_important(question, encoder, min_importance, self._keeps_spelling)
 
     def _keeps_spelling(self, typed: str) -> bool:
-        """Return whether a word needs no respelling, except perhaps of its last letter, as in a plural."""
-        if typed.isdigit() or self._respell_word(typed) == typed:
-            return True
+        """Return whether a word needs no respelling, except perhaps of an apostrophe or a plural's ending."""
+        respelt = self._respell_word(typed)
         word = fold_text(typed)
+        if typed.isdigit() or respelt == typed:
+            return True
+        if respelt.translate(_NO_APOSTROPHES) == word.translate(_NO_APOSTROPHES):  # "newtons law"
+            return True
         stems = {word, word[:-1]}
         return any(known in stems or known[:-1] in stems for known in self._words)
 

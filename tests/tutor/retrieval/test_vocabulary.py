@@ -23,3 +23,15 @@ def test_only_new_and_important_words_are_missing(
 ) -> None:
     vocabulary = Vocabulary(["The salt dissolves into ions, and the reaction starts."])
     assert vocabulary.find_missing(question, encoder, KEY_WORD_IMPORTANCE) == missing
+
+
+@pytest.mark.parametrize("apostrophe", ["'", "’"])
+@pytest.mark.parametrize(
+    ("question", "respelt"),
+    [("explain newtons law", ()), ("explain newton’s law", ()), ("what is an alkene", ("alkene",))],
+)
+def test_an_apostrophe_makes_no_other_word(
+    encoder: Encoder, apostrophe: str, question: str, respelt: tuple[str, ...]
+) -> None:
+    vocabulary = Vocabulary([f"Newton{apostrophe}s law also holds for a molecule of an alkane."])
+    assert vocabulary.find_respelt(question, encoder, 0.0) == respelt
