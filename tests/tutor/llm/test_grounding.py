@@ -130,6 +130,33 @@ def test_a_translation_is_not_an_invention(encoder: Encoder) -> None:
     assert not make_checker(encoder, REEF).is_invention(answer, "Wo wächst das Riff?")
 
 
+@pytest.mark.parametrize(
+    ("code", "is_invented"), [("smooth_mask(scan)", False), ("my_scan[0]", False), ("scan.get_mask()", True)]
+)
+def test_a_function_that_the_passage_lacks_is_an_invention(
+    encoder: Encoder, code: str, is_invented: bool
+) -> None:
+    checker = make_checker(encoder, "Use the function `smooth_mask` to create a mask from the scan.")
+    assert checker.is_invention(f"Use `{code}` to create a mask.", "how do i get a mask") == is_invented
+
+
+@pytest.mark.parametrize(
+    ("question", "sentence", "is_invented"),
+    [
+        ("how many seats has the house", "The house has about 700 seats.", True),
+        ("how many seats has the senate", "The senate has 60 seats.", False),
+        ("how many votes has a state", "A state has 3 votes.", False),
+        ("how many votes has the senate", "The senate has 60 * 3 = 180 votes.", False),
+        ("how many votes have 5 states", "They have 15 votes.", False),
+    ],
+)
+def test_a_new_number_is_an_invention_unless_it_was_calculated(
+    encoder: Encoder, question: str, sentence: str, is_invented: bool
+) -> None:
+    checker = make_checker(encoder, "Each state has three votes in the house. The senate has 60 seats.")
+    assert checker.is_invention(sentence, question) == is_invented
+
+
 class RecordingEncoder:
     """Records the texts passed to `encode`."""
 
