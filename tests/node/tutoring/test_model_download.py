@@ -65,7 +65,7 @@ async def test_a_new_host_gets_its_model_despite_an_outage_and_a_second_host_cop
         hub.flowing.set()
         await eventually(lambda: host.tutoring.state().engine == "generative")
         assert host.tutoring.state().model == "smollm3"
-        assert host.tutoring.state().message == ""
+        await eventually(lambda: not host.tutoring.state().message)  # The download's process may end later.
 
         hub.seen.clear()
         await tag(cluster, OTHER, gets_model=True)
