@@ -100,7 +100,7 @@ def _load_babel() -> None:
     """Import Babel, which reads `TZ` on import and raises if it names a folder such as "Europe"."""
     try:
         importlib.import_module("babel.localtime")
-    except (OSError, ValueError):
+    except OSError, ValueError:
         os.environ["TZ"] = "UTC"  # The C library treats an invalid value the same way.
 
 

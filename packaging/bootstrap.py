@@ -11,12 +11,15 @@
     python3 packaging/bootstrap.py test --coverage     also measure coverage, with any tier
     python3 packaging/bootstrap.py explore [ARGS]      run `test` with a random seed, in random order
 
-This script needs only the standard library. It checks that the system is supported, installs missing system
-packages through apt, and creates `.venv` with the versions in `pyproject.toml`. The output of those steps
-goes to `build/setup.log`. Later runs skip finished steps and resume interrupted ones.
+This script needs only the standard library of Python 3.9 or later. It checks that the system is supported,
+switches to the Python in `.python-version`, which it downloads if necessary, installs missing system packages
+through apt, and creates `.venv` with the versions in `pyproject.toml`. The output of those steps goes to
+`build/setup.log`. Later runs skip finished steps and resume interrupted ones.
 
 The exit status is 0 on success, 1 if a check failed and 2 if the set-up failed.
 """
+
+from __future__ import annotations
 
 import argparse
 import ctypes.util
@@ -44,9 +47,10 @@ INSTALL_MARKER = VENV / "installed.json"
 LOG = ROOT / "build" / "setup.log"
 PYPROJECT = ROOT / "pyproject.toml"
 CONSTRAINTS = ROOT / "build" / "constraints.txt"
-MIN_PYTHON = (3, 11)
-MAX_PYTHON = (3, 14)
-OLDEST_SYSTEMS: "dict[tuple[str, str], tuple[int, ...]]" = {
+PYTHON = (ROOT / ".python-version").read_text("ascii").strip()
+UV = ROOT / "build" / "uv" / ("Scripts" if os.name == "nt" else "bin") / "uv"
+UV_REQUIREMENT = "uv==0.14.1"
+OLDEST_SYSTEMS: dict[tuple[str, str], tuple[int, ...]] = {
     ("Linux with glibc", "x86_64"): (2, 34),
     ("Linux with glibc", "aarch64"): (2, 39),
     ("Windows", "amd64"): (10,),
@@ -135,7 +139,7 @@ WORKER_PER_CORE = ("-n", "logical", "--maxprocesses", "4", "--dist", "worksteal"
 """Quick tests rarely wait, and each further worker would repeat the collection and load the models again."""
 BACKGROUND_NICENESS = 10
 """The priority of the tutor's indexer and OCR. The full tier uses it too, so as not to starve them of CPU."""
-TIERS: "dict[str, dict[str, tuple[str, ...]]]" = {
+TIERS: dict[str, dict[str, tuple[str, ...]]] = {
     "lint": {"source scans (pytest)": ("--tier", "lint")},
     "quick": {"quick tests (pytest)": (*WORKER_PER_CORE, "--tier", "quick")},
     "integration": {"integration tests (pytest)": (*PARALLEL, "--tier", "integration")},
@@ -179,23 +183,59 @@ class SetupError(Exception):
     """Set-up failed. The message tells the user what to do."""
 
 
-def check_python(version: "tuple[int, int]", executable: str, which: "Callable[[str], str | None]") -> None:
-    """Raise SetupError if `version` is unsupported, suggesting an installed Python that is supported."""
-    if MIN_PYTHON <= version <= MAX_PYTHON:
-        return
-    names = [f"python3.{minor}" for minor in range(MAX_PYTHON[1], MIN_PYTHON[1] - 1, -1)]
-    alternative = next((name for name in names if which(name)), None)
-    advice = f"Run this with {alternative}." if alternative else "Install one of them and run this with it."
-    current = f"{executable} is {version[0]}.{version[1]}"
-    raise SetupError(f"LMS Desktop needs Python 3.{MIN_PYTHON[1]} to 3.{MAX_PYTHON[1]}; {current}. {advice}")
+def output_of(*command: str) -> str:
+    """Return what a command prints, or nothing if it is missing or fails."""
+    try:
+        result = subprocess.run(command, stdin=DEVNULL, stdout=PIPE, stderr=DEVNULL, cwd=str(ROOT))
+    except OSError:
+        return ""
+    return "" if result.returncode else os.fsdecode(result.stdout).strip()
 
 
-# Python 3.6, still `python3` on some supported systems, must get this far. The annotations below would fail.
-try:
-    check_python(sys.version_info[:2], sys.executable, shutil.which)
-except SetupError as unsupported:
-    print(unsupported, file=sys.stderr)
-    sys.exit(2)
+def find_python() -> str:
+    """Return the path of an installed Python of the project's version, or nothing."""
+    probe = ("-c", "import sys; print(sys.executable)")
+    return (
+        output_of(f"python{PYTHON}", *probe)
+        or output_of("py", f"-{PYTHON}", *probe)
+        or output_of(str(UV), "python", "find", "--managed-python", "--system", PYTHON)
+    )
+
+
+def download_python() -> str:
+    """Install the project's Python in uv's folder for this user, and return its path. Raises SetupError."""
+    print(f"Downloading Python {PYTHON}, which LMS Desktop needs (about 60 MB).", flush=True)
+    if importlib.util.find_spec("ensurepip") is None:
+        install_system_packages(["python3-venv"], as_root=os.geteuid() == 0)
+    failure = (
+        f"LMS Desktop needs Python {PYTHON}. Install it from python.org or with your package manager, and "
+        "run this again. It could not be downloaded"
+    )
+    for command in (
+        [sys.executable, "-m", "venv", "--clear", str(UV.parents[1])],
+        [str(UV.with_name("python")), "-m", "pip", "install", "--only-binary=:all:", UV_REQUIREMENT],
+        [str(UV), "python", "install", "--no-bin", "--no-registry", "--system-certs", PYTHON],
+    ):
+        run_step(command, failure)
+    return find_python()
+
+
+def rerun_with_project_python() -> int:
+    """Run this process's script with the project's Python, and return its exit status."""
+    try:
+        check_system(*current_system())
+        command = [find_python() or download_python(), *sys.argv]
+    except (SetupError, OSError) as error:
+        print(error, file=sys.stderr)
+        return 2
+    except KeyboardInterrupt:
+        return 130
+    if os.name != "nt":
+        os.execv(command[0], command)
+    # On Windows, exec returns to the prompt at once. The child gets Ctrl+C from the console.
+    child = subprocess.Popen(command)
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    return child.wait()
 
 
 def current_system() -> tuple[str, str, str]:
@@ -300,7 +340,7 @@ def install_system_packages(packages: list[str], *, as_root: bool) -> None:
 
 def pinned_versions() -> dict[str, str]:
     """Return the versions in `pyproject.toml`, by canonical name."""
-    import tomllib  # an unsupported Python lacks it, and must still reach `check_python`
+    import tomllib  # Python 3.9 lacks it, and must still reach `rerun_with_project_python`
 
     pins = tomllib.loads(PYPROJECT.read_text("utf-8"))["tool"]["uv"]["constraint-dependencies"]
     return dict(pin.split("==") for pin in pins)
@@ -677,6 +717,10 @@ def main(arguments: list[str]) -> int:
     except KeyboardInterrupt:
         return 130
 
+
+# Outside the check below, so that it also applies to `build.py`, which imports this module.
+if sysconfig.get_python_version() != PYTHON:
+    sys.exit(rerun_with_project_python())
 
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda number, _frame: sys.exit(128 + number))

@@ -83,7 +83,7 @@ _MATHJAX = [
     for asset in mathjax.ASSETS
 ]
 _SANDBOX = Component(
-    "componentize-py", "0.25.1", "Apache-2.0 AND PSF-2.0", (contents.ROOT / "LICENSE",), "pypi"
+    "componentize-py", "0.26.0", "Apache-2.0 AND PSF-2.0", (contents.ROOT / "LICENSE",), "pypi"
 )
 """The runtime and the CPython in the sandbox's image, which also contains `_SANDBOX_PACKAGES`."""
 _SANDBOX_PACKAGES = ("pytest",)

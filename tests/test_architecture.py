@@ -6,14 +6,11 @@ import pkgutil
 import re
 import subprocess
 import sys
-import tomllib
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from packaging.requirements import Requirement
-from packaging.version import Version
 
 pytestmark = pytest.mark.lint
 
@@ -269,34 +266,6 @@ def test_one_module_launches_subprocesses() -> None:
 
 def test_no_package_shadows_the_packaging_library() -> None:
     assert not (ROOT / "packaging" / "__init__.py").exists()
-
-
-def test_requirements_exclude_pyside_6_12_on_python_3_11() -> None:
-    """The excluded versions of PySide6 have crashed."""
-    project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
-    requirements = [Requirement(text) for text in project["dependencies"]]
-    on_3_11 = [
-        requirement
-        for requirement in requirements
-        if requirement.name == "PySide6-Essentials"
-        and (not requirement.marker or requirement.marker.evaluate({"python_version": "3.11"}))
-    ]
-    assert on_3_11, "PySide6 is required on Python 3.11"
-    assert all(Version("6.12.0") not in requirement.specifier for requirement in on_3_11)
-    assert all(Version("6.11.3") in requirement.specifier for requirement in on_3_11)
-
-
-@pytest.mark.skipif(sys.version_info >= (3, 12), reason="no version is excluded on this Python")
-def test_the_installed_pyside_is_not_an_excluded_version() -> None:
-    import PySide6
-
-    assert PySide6.__version_info__[:2] < (6, 12)
-
-
-def test_no_pattern_repeats_a_group_possessively() -> None:
-    """Python before 3.11.5, as in Debian 12, matches these wrongly (gh-106052). Use `(?>...)` instead."""
-    possessive = re.compile(r"(?<![\\(])\)(?:[*+?]|\{[\d,]+\})\+")
-    assert not [path_in_package(module) for module in MODULES if possessive.search(module.read_text("utf-8"))]
 
 
 def test_one_line_fields_include_the_text_being_composed() -> None:

@@ -198,7 +198,7 @@ def _read_normalised(text: str, locale: Locale) -> Quantity | None:
     bottom = _plain_decimal(match["bottom"] or "1", locale)
     try:
         value = Fraction(digits) / Fraction(bottom)
-    except (ValueError, ZeroDivisionError):
+    except ValueError, ZeroDivisionError:
         return None
     value = (value + int(whole or 0)) * Fraction(10) ** int(match["exponent"] or 0)
     figures = range(0) if top else _count_figures(digits)

@@ -116,7 +116,7 @@ class RelayServer:
         while not self._stopped.is_set():
             try:
                 connection, _address = self._listener.accept()
-            except (TimeoutError, ConnectionError):
+            except TimeoutError, ConnectionError:
                 continue
             connection.settimeout(TOKEN_TIMEOUT_S)
             with contextlib.suppress(BackupCancelledError):

@@ -65,7 +65,7 @@ class RowErrors(dict[int, str]):
         """Record an error for these students. One that would also stop every other row is raised."""
         try:
             yield
-        except (NodeUnreachableError, SignedOutError):
+        except NodeUnreachableError, SignedOutError:
             raise
         except ClientError as error:
             for student in students:

@@ -99,7 +99,7 @@ def _is_local_time(ms: int, zone: str) -> bool:
         return False
     try:
         return moment.astimezone().utcoffset() == moment.utcoffset()
-    except (OSError, OverflowError):  # Windows converts only the years 1970 to 3000.
+    except OSError, OverflowError:  # Windows converts only the years 1970 to 3000.
         return False
 
 

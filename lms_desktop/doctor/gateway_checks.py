@@ -81,12 +81,12 @@ async def _run_probe(url: str, probe: Callable[[aiohttp.ClientSession], Awaitabl
             _("The certificate of {url} is missing, expired or not trusted.").format(url=url),
             _("Install a valid certificate for this name on the HTTPS proxy."),
         )
-    except (aiohttp.WSServerHandshakeError, aiohttp.WSMessageTypeError, WireError):
+    except aiohttp.WSServerHandshakeError, aiohttp.WSMessageTypeError, WireError:
         return _fault(
             _("{url} does not pass WebSocket connections to the gateway.").format(url=url),
             _("Allow WebSocket upgrades for /api on the HTTPS proxy."),
         )
-    except (aiohttp.ClientError, OSError, UnicodeError):
+    except aiohttp.ClientError, OSError, UnicodeError:
         return _fault(
             _("{url} cannot be reached from this computer.").format(url=url),
             _("Check its DNS record, the firewall and that the HTTPS proxy is running."),

@@ -84,7 +84,7 @@ def _declared_pages(reader: "PdfReader") -> int:
     """Return the count at the root of the page tree, without walking it. A damaged tree has none."""
     try:
         return int(reader.root_object["/Pages"]["/Count"])  # type: ignore[index]
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return 0
 
 

@@ -28,5 +28,5 @@ def _is_comment(reference: Any) -> bool:
         flags = int(annotation["/F"]) if "/F" in annotation else 0
         is_shown = annotation["/Subtype"] == "/FreeText" and not flags & _HIDDEN_FLAGS
         return not is_shown and bool(annotation["/Contents"].strip())
-    except (AttributeError, KeyError, TypeError, ValueError):  # It has no text, or is damaged.
+    except AttributeError, KeyError, TypeError, ValueError:  # It has no text, or is damaged.
         return False

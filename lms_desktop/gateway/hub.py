@@ -291,7 +291,7 @@ class Hub:
         self._changes = ChangeSet()
         try:
             await self.admission.refresh()
-        except (RefusedError, ClientError):
+        except RefusedError, ClientError:
             self.close()
             return
         for student, connections in self._connections.items():

@@ -115,7 +115,7 @@ def _create_guard(hub: Hub, limits: GatewayLimits, proxies: Proxies) -> Middlewa
             raise _too_many_requests()
         try:
             await hub.admission.refresh()
-        except (RefusedError, ClientError):
+        except RefusedError, ClientError:
             text = _("Your school cannot answer right now. Try again in a moment.")
             raise web.HTTPServiceUnavailable(text=text) from None
         return await handler(request)

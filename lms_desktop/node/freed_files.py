@@ -108,7 +108,7 @@ class FreedFileSweeper:
                 self._rescan()
             try:
                 is_done = await self.sweep()
-            except (NodeError, OSError, sqlite3.Error):
+            except NodeError, OSError, sqlite3.Error:
                 _log.exception("could not delete the files of a year archive; will retry")
                 await asyncio.sleep(RETRY_INTERVAL_S)
                 continue

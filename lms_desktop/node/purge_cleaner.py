@@ -84,7 +84,7 @@ class PurgeCleaner:
             done = False
             try:
                 done = await self._clean()
-            except (NodeError, OSError, sqlite3.Error):
+            except NodeError, OSError, sqlite3.Error:
                 _log.exception("could not delete copies of erased content; will retry")
             if done:
                 await self._wakeup.wait()

@@ -86,7 +86,7 @@ def is_portable(request: bytes | msgspec.Raw) -> bool:
     """Return whether an encoded request may pass between a window and a node of different releases."""
     try:
         start = msgspec.msgpack.decode(request, type=_RequestStart)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False
     if start.tag == local.RunQuery.__struct_config__.tag:
         return isinstance(start.first_field, str) and start.first_field in PORTABLE_QUERIES

@@ -39,7 +39,7 @@ def read_startup_status(data_dir: Path) -> StartupStatus | None:
     """Return the node's status, or None if it has none or was killed during an update."""
     try:
         status = msgspec.json.decode(filesystem.read(data_dir / STARTUP_FILE), type=StartupStatus)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return None
     import psutil  # rarely needed, and slow to import
 

@@ -63,8 +63,9 @@ def _take_snapshot(output: Path) -> None:
         else:
             shutil.copy(spec.origin, sources)
     os.environ.pop("VIRTUAL_ENV", None)  # componentize-py would add all of its packages
-    sys.argv[1:] = ["-d", str(resource("sandbox", "world.wit")), "-w", "sandbox", "componentize"]
-    sys.argv += ["-p", str(sources), "snapshot", "-o", str(output)]
+    sys.argv[1:] = ["-d", str(resource("sandbox", "world.wit")), "-w", "sandbox"]
+    sys.argv += ["--bindings-module", "wit_world"]  # a student's module could have the default name, `wit`
+    sys.argv += ["componentize", "-p", str(sources), "snapshot", "-o", str(output)]
     importlib.import_module("componentize_py").script()
 
 

@@ -20,7 +20,7 @@ from lms_desktop.system.limited_process import (
     run_limited,
 )
 
-TOOLCHAIN = ("componentize-py==0.25.1", "wasmtime==51.0.0")
+TOOLCHAIN = ("componentize-py==0.26.0", "wasmtime==51.0.0")
 """The versions of the tools that build the image, as pinned in pyproject.toml.
 
 An image loads only in the version of wasmtime that compiled it.

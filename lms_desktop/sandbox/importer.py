@@ -222,7 +222,7 @@ class _Importer:
             if is_weighted:
                 try:
                     points = max(round(100 * sum(map(float, _WEIGHT.findall(text)))), 0)
-                except (ValueError, OverflowError):
+                except ValueError, OverflowError:
                     notes.append(_("Its weights are computed. Enter their sum as its points."))
             self._take(name, CaseKind.UNIT, " ".join(notes), points=points)
 

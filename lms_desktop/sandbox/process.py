@@ -237,6 +237,6 @@ def _folder_usage(root: str) -> tuple[int, int]:
 def _bytes_written(pid: int) -> int:
     try:
         counters = find_process(pid).io_counters()
-    except (psutil.Error, OSError, AttributeError, ValueError):  # not every system counts them
+    except psutil.Error, OSError, AttributeError, ValueError:  # not every system counts them
         return 0
     return int(getattr(counters, "write_chars", counters.write_bytes))

@@ -90,7 +90,7 @@ def limit_this_process(memory: int, cpu_seconds: int | None) -> None:
                 continue
             try:
                 resource.setrlimit(kind, (limit, limit))
-            except (ValueError, OSError):
+            except ValueError, OSError:
                 if kind != resource.RLIMIT_AS:
                     raise
 

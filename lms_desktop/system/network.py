@@ -49,7 +49,7 @@ def _source_address(destination: str) -> str | None:
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
             probe.connect((str(ipaddress.IPv4Address(destination)), 9))
             return str(probe.getsockname()[0])
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
 

@@ -7,7 +7,7 @@ import ctypes
 import sys
 
 # System libraries that the PySide6 wheels need, with their Debian and Ubuntu packages. From ldd on PySide6
-# 6.11: QtWidgets, QtPrintSupport, QtSvg, QtMultimedia and the xcb and offscreen platform plugins.
+# 6.12: QtWidgets, QtPrintSupport, QtSvg, QtMultimedia and the xcb and offscreen platform plugins.
 _DEBIAN_PACKAGES = {
     "libEGL.so.1": "libegl1",
     "libGL.so.1": "libgl1",
@@ -18,6 +18,8 @@ _DEBIAN_PACKAGES = {
     "libglib-2.0.so.0": "libglib2.0-0",
     "libgssapi_krb5.so.2": "libgssapi-krb5-2",
     "libpulse.so.0": "libpulse0",
+    "libva-drm.so.2": "libva-drm2",
+    "libva.so.2": "libva2",
     "libxcb-cursor.so.0": "libxcb-cursor0",
     "libxcb-icccm.so.4": "libxcb-icccm4",
     "libxcb-image.so.0": "libxcb-image0",

@@ -33,7 +33,7 @@ def read_mathjax(container: Any) -> str:
     """Return the MathML of an `mjx-container` or `svg` element of lxml, or "" if it cannot be rebuilt."""
     try:
         content = [_convert(part) for part in _parts(container) if _characters(part)]
-    except (UnsupportedFormulaError, ValueError, RecursionError):
+    except UnsupportedFormulaError, ValueError, RecursionError:
         return ""
     display = "block" if container.get("display") == "true" else ""
     return node("math", *content, display=display) if content else ""

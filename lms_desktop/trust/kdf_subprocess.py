@@ -71,7 +71,7 @@ def main() -> int:
         params = KdfParams(request.memory_kib, request.passes)
         sys.stdout.buffer.write(derive_key(request.passphrase, request.salt, params))
         return 0
-    except (InvalidDataError, MemoryError, RuntimeError):
+    except InvalidDataError, MemoryError, RuntimeError:
         pass  # the parent reports the error; never print anything about a passphrase
     return 1
 

@@ -30,7 +30,7 @@ _CACHED_TASKS: Final = 4_096
 _stems_of_task = lru_cache(_CACHED_TASKS)(word_stems)
 
 
-class _Line(NamedTuple):
+class _KeyLine(NamedTuple):
     """A sentence of a passage, or one of its lines, because a heading is part of the sentence after it."""
 
     row: int
@@ -57,7 +57,7 @@ def find_written_keys(
     }
     for (document, _file), group in groupby(rows, lambda row: (passages[row].document, passages[row].file)):
         lines = [
-            _Line(row, index, text)
+            _KeyLine(row, index, text)
             for row in group
             for index, sentence in enumerate(passages[row].sentences_with_lines())
             for text in sentence.split("\n")
@@ -83,9 +83,9 @@ def find_written_keys(
                     yield AnswerKey(row, next(part).sentence, assignment)
 
 
-def _split_lists(lines: Sequence[_Line], max_item_chars: int) -> Iterator[list[list[_Line]]]:
+def _split_lists(lines: Sequence[_KeyLine], max_item_chars: int) -> Iterator[list[list[_KeyLine]]]:
     """Yield each list that is numbered from 1, as the lines of its items. A long item ends its list."""
-    items: list[list[_Line]] = []
+    items: list[list[_KeyLine]] = []
     for line in lines:
         label = _LABEL.match(line.text)
         number = int(label["number"]) if label else 0
@@ -103,7 +103,7 @@ def _split_lists(lines: Sequence[_Line], max_item_chars: int) -> Iterator[list[l
     yield items
 
 
-def _answers_by_number(answers: Sequence[Sequence[_Line]], tasks: Mapping[int, Task]) -> bool:
+def _answers_by_number(answers: Sequence[Sequence[_KeyLine]], tasks: Mapping[int, Task]) -> bool:
     """Return whether a list has an item for each task, and most are about the task with their number."""
     if len(answers) != len(tasks) or not answers:
         return False
@@ -111,7 +111,7 @@ def _answers_by_number(answers: Sequence[Sequence[_Line]], tasks: Mapping[int, T
     return matches >= _MIN_ANSWERS and 2 * matches >= len(tasks)
 
 
-def _has_same_labels(answers: Sequence[Sequence[_Line]], tasks: Mapping[int, Task]) -> bool:
+def _has_same_labels(answers: Sequence[Sequence[_KeyLine]], tasks: Mapping[int, Task]) -> bool:
     """Return whether a list repeats the tasks' own labels, such as "Task 1", unlike a lesson's."""
     words = [_label_word(answer[0].text) for answer in answers]
     return (
@@ -126,7 +126,7 @@ def _label_word(text: str) -> str:
     return (label["word"] or "").casefold() if label else ""
 
 
-def _answers_in_order(lines: Sequence[_Line], tasks: Mapping[int, Task], heading: str, title: str) -> bool:
+def _answers_in_order(lines: Sequence[_KeyLine], tasks: Mapping[int, Task], heading: str, title: str) -> bool:
     """Return whether a short text under an assignment's title goes through most of its tasks."""
     if len(lines) > _MAX_ANSWER_LINES * len(tasks):
         return False
@@ -147,9 +147,9 @@ def _find_subject(text: str, tasks: Mapping[int, Task]) -> int | None:
     return best[0] if len(best) == 1 else None
 
 
-def _join(items: Iterable[Sequence[_Line]]) -> list[_Line]:
+def _join(items: Iterable[Sequence[_KeyLine]]) -> list[_KeyLine]:
     return [line for item in items for line in item]
 
 
-def _text(lines: Iterable[_Line]) -> str:
+def _text(lines: Iterable[_KeyLine]) -> str:
     return " ".join(line.text for line in lines)

@@ -19,7 +19,7 @@ class BrowserMarks:
     async def load(self, name: str) -> tuple[int, ...]:
         try:
             return decode(Numbers, await self.storage.read(f"{self.owner}marks/{name}") or b"")
-        except (FileWriteError, WireError):
+        except FileWriteError, WireError:
             return ()
 
     async def save(self, name: str, ids: tuple[int, ...]) -> None:

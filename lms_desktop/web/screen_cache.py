@@ -187,7 +187,7 @@ class ScreenCache:
     async def _read(self, key: str) -> ScreenCopy | None:
         try:
             return msgspec.json.decode(await self._storage.read(key) or b"", type=ScreenCopy)
-        except (FileWriteError, msgspec.DecodeError):
+        except FileWriteError, msgspec.DecodeError:
             return None
 
 

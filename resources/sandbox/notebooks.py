@@ -55,7 +55,7 @@ def read_cells(data):
             for cell in notebook["cells"]
             if cell["cell_type"] == "code"
         ]
-    except (ValueError, LookupError, TypeError, AttributeError):
+    except ValueError, LookupError, TypeError, AttributeError:
         return [("get_ipython()  # the notebook is damaged", {})]
 
 

@@ -82,7 +82,7 @@ def is_console(stream):
     """Return whether a stream is standard output, which programs wrap again to choose an encoding."""
     try:
         return stream.fileno() == 1
-    except (AttributeError, OSError, ValueError):
+    except AttributeError, OSError, ValueError:
         return False
 
 

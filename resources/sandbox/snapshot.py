@@ -71,6 +71,7 @@ sys.modules["gc"].collect()
 sys.modules["gc"].freeze()  # a collection would otherwise copy every page of the image
 
 
-class WitWorld(wit_world.WitWorld):
+@wit_world.guest
+class Exports(wit_world.WorldExports):
     def run(self, request):
         return RUNNER.main(request)

@@ -119,12 +119,12 @@ def can_mount_disks(folder: Path) -> bool:
         return False
     try:
         disk = Disk(folder)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return False
     try:
         disk.cut_power()
         disk.restore_power()
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return False
     finally:
         disk.close()

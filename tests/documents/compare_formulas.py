@@ -76,7 +76,7 @@ def draw(formula: Formula) -> tuple[FormulaImage | None, str]:
     try:
         svg = lay_out_formula(formula)
         image = paint_formula(svg, FONT_PX)
-    except (FormulaError, ValueError):
+    except FormulaError, ValueError:
         return None, ""
     text = ""
     for element in svg.iter():

@@ -85,7 +85,7 @@ def _fault_injector(trigger: Path) -> Callable[[str], None]:
     def trace(point: str) -> None:
         try:
             target, skip, victims, signal_name = trigger.read_text().split()
-        except (FileNotFoundError, ValueError):  # Not armed, or the file is still being written.
+        except FileNotFoundError, ValueError:  # Not armed, or the file is still being written.
             return
         if point != target:
             return

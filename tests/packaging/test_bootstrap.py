@@ -80,6 +80,7 @@ def project(tmp_path: Path) -> Path:
     folder = tmp_path / "project"
     for name, text in {
         "packaging/bootstrap.py": SCRIPT.read_text("utf-8"),
+        ".python-version": (ROOT / ".python-version").read_text("ascii"),
         "pyproject.toml": PROJECT.format(dependencies=""),
         "backend.py": BACKEND,
         "lms_desktop/__init__.py": "",
@@ -124,32 +125,52 @@ def run(folder: Path, *arguments: str, cwd: Path | None = None) -> subprocess.Co
     return subprocess.run(command, env=environment, cwd=cwd, capture_output=True, text=True, timeout=300)
 
 
-def test_script_parses_on_python_3_6() -> None:
-    source = SCRIPT.read_text("utf-8")
-    ast.parse(source, feature_version=(3, 6))
-    assert "from __future__ import annotations" not in source  # a syntax error before Python 3.7
+@pytest.mark.parametrize("name", ["bootstrap.py", "build.py"])
+def test_script_parses_on_the_python_of_the_oldest_supported_system(name: str) -> None:
+    ast.parse(SCRIPT.with_name(name).read_text("utf-8"), feature_version=(3, 9))
 
 
-@pytest.mark.parametrize("version", [(3, 11), (3, 12), (3, 13), (3, 14)])
-def test_supported_python_is_accepted(bootstrap: ModuleType, version: tuple[int, int]) -> None:
-    bootstrap.check_python(version, "python3", lambda name: None)
+def write_other_python(path: Path) -> None:
+    """Stand in for a Python that reports its path when probed, and otherwise echoes its arguments."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(f'#!/bin/sh\n[ "$1" = -c ] && echo "{path}" && exit\necho "other $*"\nexit 7\n', "utf-8")
+    path.chmod(0o755)
 
 
-@pytest.mark.parametrize("version", [(3, 10), (3, 15)])
-def test_unsupported_python_is_rejected_with_an_alternative(
-    bootstrap: ModuleType, version: tuple[int, int]
-) -> None:
-    with pytest.raises(
-        bootstrap.SetupError, match=r"needs Python 3\.11 to 3\.14.*Run this with python3\.12\."
-    ):
-        bootstrap.check_python(version, "python3", lambda name: name if name == "python3.12" else None)
-    with pytest.raises(bootstrap.SetupError, match="Install one of them"):
-        bootstrap.check_python(version, "python3", lambda name: None)
+def test_another_python_switches_to_the_installed_one_of_the_project(project: Path, tools: Path) -> None:
+    (project / ".python-version").write_text("3.99\n", "ascii")
+    write_other_python(tools / "python3.99")
+    result = run(project, "demo", "--model", "none")
+    assert result.stdout == f"other {project / 'packaging' / 'bootstrap.py'} demo --model none\n"
+    assert result.returncode == 7
 
 
-def test_the_script_and_the_package_support_the_same_pythons(bootstrap: ModuleType) -> None:
-    minors = [minor for minor in range(30) if f"3.{minor}" in SpecifierSet(METADATA["requires-python"])]
-    assert minors == list(range(bootstrap.MIN_PYTHON[1], bootstrap.MAX_PYTHON[1] + 1))
+@pytest.mark.usefixtures("tools")
+def test_a_downloaded_python_is_used_again(project: Path, tmp_path: Path) -> None:
+    (project / ".python-version").write_text("3.99\n", "ascii")
+    write_other_python(tmp_path / "downloaded" / "python")
+    uv = project / "build" / "uv" / "bin" / "uv"
+    uv.parent.mkdir(parents=True)
+    uv.write_text(f'#!/bin/sh\n[ "$2" = find ] && echo "{tmp_path}/downloaded/python"\n', "utf-8")
+    uv.chmod(0o755)
+    result = run(project, "test")
+    assert result.stdout.startswith("other ")
+    assert result.returncode == 7
+
+
+def test_a_python_that_cannot_be_downloaded_is_reported(project: Path) -> None:
+    (project / ".python-version").write_text("3.99\n", "ascii")
+    result = run(project, "demo")
+    assert "Downloading Python 3.99" in result.stdout
+    assert "package index" in result.stderr
+    assert "Traceback" not in result.stderr
+    assert result.returncode == 2
+    assert not (project / ".venv").exists()
+
+
+def test_the_script_and_the_package_need_the_same_python(bootstrap: ModuleType) -> None:
+    versions = [f"3.{minor}" for minor in range(30)]
+    assert list(SpecifierSet(METADATA["requires-python"]).filter(versions)) == [bootstrap.PYTHON]
 
 
 @pytest.mark.parametrize(

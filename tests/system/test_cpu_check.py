@@ -1,21 +1,16 @@
 """The check for CPUs without SSE4.2. Qt is never loaded on such a CPU."""
 
-import importlib.metadata
 import os
 import platform
 import shutil
 import subprocess
 import sys
-import tomllib
 from pathlib import Path
 
 import pytest
 
 from lms_desktop.doctor.checks import run_checks
 from lms_desktop.system import cpu_check
-
-ROOT = Path(__file__).parents[2]
-OLDER_VERSIONS = {"PySide6-Essentials": "6.9.3", "numpy": "2.3.5"}
 
 on_x86_linux = pytest.mark.skipif(
     (sys.platform, platform.machine()) != ("linux", "x86_64"), reason="uses glibc's x86 feature flags"
@@ -25,23 +20,6 @@ on_x86_linux = pytest.mark.skipif(
 @pytest.fixture
 def core_2(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(cpu_check, "missing_features", lambda: ["SSE4.2", "POPCNT"])
-
-
-@pytest.mark.usefixtures("core_2")
-@pytest.mark.parametrize("newer", [{}, {"numpy": "2.4.0rc1"}, {"PySide6-Essentials": "6.10.0"}])
-def test_old_cpu_is_supported_only_with_the_older_libraries(
-    monkeypatch: pytest.MonkeyPatch, newer: dict[str, str]
-) -> None:
-    monkeypatch.setattr(importlib.metadata, "version", (OLDER_VERSIONS | newer).get)
-    assert cpu_check.is_supported() is (not newer)
-
-
-def test_guide_installs_the_declared_lower_bounds() -> None:
-    guide = (ROOT / "docs/guides/from-source.md").read_text("utf-8")
-    dependencies = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["dependencies"]
-    for package, version in OLDER_VERSIONS.items():
-        assert f"{package}=={version}" in guide
-        assert any(dependency.startswith(f"{package}>={version}") for dependency in dependencies)
 
 
 @pytest.mark.usefixtures("core_2")

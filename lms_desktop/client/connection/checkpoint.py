@@ -162,7 +162,7 @@ def _read(path: Path) -> LedgerPosition | None:
     try:
         epoch, index, head = json.loads(filesystem.read(path))
         return LedgerPosition(int(epoch), int(index), bytes.fromhex(head))
-    except (FileNotFoundError, ValueError, TypeError):
+    except FileNotFoundError, ValueError, TypeError:
         return None  # the next check recreates the file
 
 

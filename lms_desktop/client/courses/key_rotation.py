@@ -182,7 +182,7 @@ async def approve_kit(session: Session, kit: PrintedKitRow) -> None:
                 change = await build_staff_change(session, row.course, newest, staff, kit)
                 command = CourseConfirmKit(row.course, change.generation, change.groups)
                 await commit(session, await session.send(command, label=label))
-            except (CannotDecryptError, CommandRejectedError):
+            except CannotDecryptError, CommandRejectedError:
                 failures.append(row.title)
     await rotate_exposed_keys(session)
     if failures:

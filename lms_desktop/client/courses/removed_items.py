@@ -105,7 +105,7 @@ def _decode_draft(
         return None
     try:
         return drafts.Draft(row, drafts.decode_content(payload), payload)
-    except (ClientError, InvalidDataError):
+    except ClientError, InvalidDataError:
         return None
 
 

@@ -208,7 +208,7 @@ def index_zip(data: bytes, max_files: int, max_bytes: int) -> tuple[list[PackedF
                 header = _LOCAL_HEADER.size + sum(_LOCAL_HEADER.unpack_from(data, info.header_offset))
                 deflated_size = info.compress_size if info.compress_type == zipfile.ZIP_DEFLATED else 0
                 files.append(PackedFile(entry, info.header_offset + header, deflated_size))
-    except (zipfile.BadZipFile, zlib.error, EOFError, RuntimeError, ValueError, OverflowError):
+    except zipfile.BadZipFile, zlib.error, EOFError, RuntimeError, ValueError, OverflowError:
         return [], []
     return files, [name for name in infos if name.endswith("/") and not is_os_metadata(name)][:max_files]
 

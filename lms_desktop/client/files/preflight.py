@@ -227,7 +227,7 @@ def _has_documents(path: Path) -> bool:
             return False
         with zipfile.ZipFile(path) as archive:
             return bool(list_documents(archive))
-    except (OSError, ValueError, NotImplementedError, zipfile.BadZipFile):
+    except OSError, ValueError, NotImplementedError, zipfile.BadZipFile:
         return False
 
 

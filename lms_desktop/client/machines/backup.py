@@ -130,7 +130,7 @@ async def find_divergent_backups(session: Session, folder: Path) -> tuple[Backup
         headers = [listing.header for listing in listings if listing.header is not None]
         heads = tuple(head_of(header) for header in headers if header.cluster_id == session.cluster_id)
         return await session.link.call(FindDivergentBackups(heads))
-    except (BackupError, ClientError):
+    except BackupError, ClientError:
         return ()
 
 

@@ -306,7 +306,7 @@ async def find_awaited_storage_node(session: Session) -> str:
     """Return the name of a storage node that must be turned on before received work is durable, or ""."""
     try:
         machines = (await session.link.call(ListMachines())).machines
-    except (NodeUnreachableError, NodeRequestError):
+    except NodeUnreachableError, NodeRequestError:
         return ""
     voters = {row.machine for row in machines if row.role in VOTER_ROLES}
     others = [row for row in machines if row.active and row.storage_node and not row.is_local]
@@ -323,7 +323,7 @@ async def load_free_space(session: Session) -> dict[int, int]:
     """
     try:
         return {row.storage_node: row.free_bytes for row in await session.link.call(ListStorageSpace())}
-    except (NodeUnreachableError, NodeRequestError):
+    except NodeUnreachableError, NodeRequestError:
         return {}
 
 
@@ -333,7 +333,7 @@ async def load_space_warning(session: Session) -> str:
     try:
         machines = (await session.link.call(ListMachines())).machines
         lab = observe_lab(machines, await session.status(), low_on_space=low)
-    except (NodeUnreachableError, NodeRequestError):
+    except NodeUnreachableError, NodeRequestError:
         return ""
     return assess_lab(lab).warning(LabArea.DISK, LabArea.FILES)
 

@@ -113,7 +113,7 @@ async def has_suite(session: Session, *, course: int, assignment: int) -> bool:
     """Return whether staff have set up tests. An unreadable suite counts, so that opening it says why."""
     try:
         return await load_record(session, StaffCodeTests, course=course, assignment=assignment) is not None
-    except (CannotDecryptError, UpdateRequiredError):
+    except CannotDecryptError, UpdateRequiredError:
         return True
 
 

@@ -99,7 +99,7 @@ async def list_sheets_to_sign(session: Session, student: int) -> list[CardSheet]
             continue  # This is the usual case, and saves decrypting a whole class.
         try:
             sheet = await load_card_sheet(session, course=newest.tutor_group, term=term)
-        except (CannotDecryptError, InvalidInputError):
+        except CannotDecryptError, InvalidInputError:
             continue
         states = {sheet.state(line) for line in sheet.lines if line.student == student}
         if states & {CardState.UNSIGNED, CardState.OUT_OF_DATE}:

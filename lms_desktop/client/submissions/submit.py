@@ -364,7 +364,7 @@ async def empty_selection(
         details = await decrypt_own_details(session, last)
         compared = dataclasses.replace(empty, previous=last, was_answer_attached=details.is_answer_attached)
         return compared.with_previous_files(details.files)
-    except (CannotDecryptError, NodeRequestError):  # must not keep the student from submitting
+    except CannotDecryptError, NodeRequestError:  # must not keep the student from submitting
         return dataclasses.replace(empty, previous_unavailable=True)
 
 

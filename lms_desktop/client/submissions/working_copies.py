@@ -807,7 +807,7 @@ def _claimed_elsewhere(folder: Path) -> bool:
     try:
         pid, started = (_vaults(folder.parent) / "process").read_text("ascii").split()
         return int(pid) != os.getpid() and psutil.Process(int(pid)).create_time() == float(started)
-    except (OSError, ValueError, psutil.Error):
+    except OSError, ValueError, psutil.Error:
         return False
 
 

@@ -249,7 +249,7 @@ def _find_respelled(statuses: Mapping[str, os.stat_result], found: set[str]) -> 
 def _reading(listing: FolderListing, name: str) -> Iterator[None]:
     try:
         yield
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         pass
     except OSError:
         listing.problems[name] = unreadable_text()

@@ -86,7 +86,7 @@ def read_source(data: bytes) -> SourceText | None:
         text = data.removeprefix(mark).decode(encoding)
         source = SourceText(_LINE_END.sub("\n", text), encoding, mark, tuple(_LINE_END.findall(text)))
         is_exact = source.encode() == data
-    except (UnicodeError, LookupError):
+    except UnicodeError, LookupError:
         return None
     return source if is_exact and not _QT_SEPARATORS.search(text) else None
 

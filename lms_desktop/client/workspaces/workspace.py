@@ -168,7 +168,7 @@ class Workspace:
         """Create or update the folder from the student's saved and submitted work, and the starter files."""
         try:
             await self._pull(on_progress)
-        except (asyncio.CancelledError, ClientError):
+        except asyncio.CancelledError, ClientError:
             self._ask_to_reopen()
             raise
         with contextlib.suppress(ClientError):  # `error` reports it, and the student can work meanwhile

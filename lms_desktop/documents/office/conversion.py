@@ -228,5 +228,5 @@ def _run(
     try:
         output = run_limited("convert", msgspec.msgpack.encode(request), limits, stop)
         return msgspec.msgpack.decode(output, type=ConversionResult)
-    except (ResourceLimitError, msgspec.DecodeError):
+    except ResourceLimitError, msgspec.DecodeError:
         return ConversionResult(problem="limits")

@@ -134,7 +134,7 @@ def _read_number_formats(archive: zipfile.ZipFile) -> dict[int, str]:
     parser = etree.XMLParser(resolve_entities=False, recover=True)
     try:
         root = etree.fromstring(archive.read("xl/styles.xml"), parser)
-    except (KeyError, etree.XMLSyntaxError):
+    except KeyError, etree.XMLSyntaxError:
         return {}
     return number_formats(root)
 

@@ -146,7 +146,8 @@ def _ring_spectrum(size: tuple[int, ...]) -> np.ndarray:
 def _peak(scores: np.ndarray) -> np.ndarray:
     """Return the (x, y) of a square's highest score, relative to its middle."""
     row, column = np.unravel_index(scores.argmax(), scores.shape)
-    return np.array([column, row]) - len(scores) // 2
+    offset: np.ndarray = np.array([column, row]) - len(scores) // 2
+    return offset
 
 
 def _follow_rings(scores: np.ndarray, centres: list[np.ndarray]) -> list[np.ndarray]:

@@ -134,7 +134,8 @@ def measure_contrast(code: FoundCode, grey: Image.Image) -> float:
 def box_outline(box: Box) -> np.ndarray:
     """Return the corners, clockwise from the top left, with shape (4, 2)."""
     unit_square = np.array([(0, 0), (1, 0), (1, 1), (0, 1)], float)
-    return unit_square * (box.width, box.height) + (box.left, box.top)
+    corners: np.ndarray = unit_square * (box.width, box.height) + (box.left, box.top)
+    return corners
 
 
 def _search(grey: Image.Image, is_enough: Callable[[Sequence[FoundCode]], bool]) -> list[FoundCode]:

@@ -101,6 +101,6 @@ def _running_extreme(pixels: np.ndarray, length: int, extreme: np.ufunc) -> np.n
 def _line_filter(ink: np.ndarray, step: tuple[int, int], extreme: np.ufunc) -> np.ndarray:
     """Return the extreme of each pixel and its two neighbours in one direction."""
     before = np.roll(ink, step, axis=(-2, -1))
-    after = np.roll(ink, np.negative(step), axis=(-2, -1))
+    after = np.roll(ink, (-step[0], -step[1]), axis=(-2, -1))
     filtered: np.ndarray = extreme(ink, extreme(before, after))
     return filtered

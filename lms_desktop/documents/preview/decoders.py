@@ -105,7 +105,7 @@ def decode_content(name: str, data: bytes) -> PreviewContent:
                 render = render_html if kind is FileType.HTML else render_markdown
                 page = render(text, _EmbeddedImages().from_url)
                 return RichText(page.parts, is_truncated or page.is_truncated, _plain_text(name, text))
-    except (ValueError, TypeError, LookupError, AttributeError, RecursionError, csv.Error):
+    except ValueError, TypeError, LookupError, AttributeError, RecursionError, csv.Error:
         pass  # the content does not match the extension, so show it as plain text
     return _plain_text(name, text, is_truncated=is_truncated)
 

@@ -35,7 +35,7 @@ def typeset_formula(formula: Formula, font_px: int = FONT_PX) -> FormulaImage | 
     """Return a formula's image with `font_px` pixels per em, or None if any part of it cannot be drawn."""
     try:
         return paint_formula(lay_out_formula(formula), font_px)
-    except (FormulaError, ValueError):  # MathJax passes on lengths that are not numbers
+    except FormulaError, ValueError:  # MathJax passes on lengths that are not numbers
         return None
 
 

@@ -68,7 +68,7 @@ def hides_pages(settings: Element) -> bool:
     try:
         tabs = json.loads(child_text(settings, "tab_configuration") or "[]")
         return any(str(tab["id"]) == str(_PAGES_TAB) and tab.get("hidden") for tab in tabs)
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         return True
 
 

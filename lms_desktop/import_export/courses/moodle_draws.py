@@ -77,7 +77,7 @@ class QuestionIndex:
         if condition := child_text(slot, "question_set_reference/filtercondition"):
             try:
                 draw = _read_draw(json.loads(condition))
-            except (ValueError, LookupError, TypeError, AttributeError):
+            except ValueError, LookupError, TypeError, AttributeError:
                 problems.add(_("A random draw could not be read. Add it again in the editor."))
                 return missing
         elif key in self._bank.random:

@@ -106,7 +106,7 @@ def convert_item(
         texts.notes += check_missing_words((texts.converted, texts.expected), item)
     except InvalidItemError as error:
         return ConvertedItem(source, None, (str(error),))
-    except (ValueError, LookupError, ArithmeticError, TypeError, AttributeError, RecursionError):
+    except ValueError, LookupError, ArithmeticError, TypeError, AttributeError, RecursionError:
         return ConvertedItem(
             source, None, (_("The question is incomplete or malformed. Correct it in the file."),)
         )

@@ -91,7 +91,7 @@ def _check_replacement(data_dir: Path, folder: Path, *, is_accepted: bool) -> No
 def _load(data_dir: Path) -> list[_KnownDrive]:
     try:
         return msgspec.json.decode(filesystem.read(data_dir / FILE), type=list[_KnownDrive])
-    except (FileNotFoundError, msgspec.DecodeError):
+    except FileNotFoundError, msgspec.DecodeError:
         return []
 
 

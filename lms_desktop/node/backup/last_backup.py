@@ -40,7 +40,7 @@ def load(data_dir: Path) -> BackupRecord:
     try:
         document = json.loads(filesystem.read(data_dir / FILE))
         return BackupRecord(int(document["ms"]), int(document["machine"]))
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return BackupRecord()
 
 

@@ -108,7 +108,7 @@ def load(data_dir: Path) -> BackupPlan:
     """
     try:
         return msgspec.json.decode(filesystem.read(data_dir / FILE), type=BackupPlan)
-    except (FileNotFoundError, ValueError):
+    except FileNotFoundError, ValueError:
         return BackupPlan()
 
 

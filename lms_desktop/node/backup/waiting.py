@@ -84,7 +84,7 @@ class WaitingSnapshot:
             for change in read_unreviewed(data, cluster, db) if cluster is not None else ():
                 self._changes.setdefault(change.envelope, change)
                 self.blobs.update(filter(has_blob, referenced_blobs(Envelope.parse(change.envelope))))
-        except (NodeError, OSError, sqlite3.Error):
+        except NodeError, OSError, sqlite3.Error:
             self.unreadable += 1
 
     def __len__(self) -> int:
@@ -193,7 +193,7 @@ def _may_offer(ledger: LedgerView, batch: BackedUpChanges, item: outbox_db.Item)
         return False
     try:
         command = decode(COMMAND_SPECS[envelope.kind].command, envelope.body)
-    except (KeyError, InvalidDataError):
+    except KeyError, InvalidDataError:
         return False
     named = [envelope.author, getattr(command, "student", None), getattr(command, "person", None)]
     if isinstance(command, ThreadPost):

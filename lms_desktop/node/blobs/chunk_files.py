@@ -61,7 +61,7 @@ class ChunkFiles:
         try:
             self._connect(folder / INDEX_FILE)
             self.used_bytes = int(self._index.execute("SELECT total(size) FROM chunks").fetchone()[0])
-        except (sqlite3.Error, UnicodeError):
+        except sqlite3.Error, UnicodeError:
             self._rebuild_index()
 
     def close(self) -> None:

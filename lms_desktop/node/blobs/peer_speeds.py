@@ -112,7 +112,7 @@ class PeerSpeeds:
         try:
             async with asyncio.timeout(PROBE_TIMEOUT_S):
                 data = await self._selector.request(machine, ProbeSpeed(size))
-        except (PeerError, TimeoutError):
+        except PeerError, TimeoutError:
             return math.inf
         return time.perf_counter() - started_at if len(data) == size else math.inf
 

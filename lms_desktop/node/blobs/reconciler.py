@@ -360,7 +360,7 @@ class BlobReconciler:
             except UnreadableManifestsError as error:
                 _log.error("%s", error)
                 await self._repair_manifests(error.hashes)
-            except (NodeError, OSError):
+            except NodeError, OSError:
                 _log.exception("blob garbage collection failed")
 
     async def _repair_manifests(self, digests: Collection[bytes]) -> None:

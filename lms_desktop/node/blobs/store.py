@@ -308,7 +308,7 @@ class BlobStore:
         for digest in manifests:
             try:
                 raw = self._small.read(digest)
-            except (OSError, sqlite3.Error):
+            except OSError, sqlite3.Error:
                 unreadable.append(digest)
                 continue
             if raw is not None and manifest_hash(raw) == digest:

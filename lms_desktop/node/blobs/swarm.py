@@ -205,7 +205,7 @@ class Swarm:
             if not any(bitmaps):
                 return True
             manifest = Manifest.decode(await self.fetch_manifest(digest, lambda: machines))
-        except (PeerError, BlobUnavailableError):
+        except PeerError, BlobUnavailableError:
             return False
         available = 0
         for bitmap in filter(None, bitmaps):

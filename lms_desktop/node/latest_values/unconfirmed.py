@@ -94,7 +94,7 @@ class UnconfirmedValues:
             for info in await self._store.unconfirm_work():
                 self.replicator.discard(info.key, info.version)  # It would not ask the same nodes again.
             await self.resume()
-        except (sqlite3.Error, OSError):
+        except sqlite3.Error, OSError:
             _log.exception("could not mark the autosaves as unconfirmed; will retry at the next boot")
 
     async def close(self) -> None:

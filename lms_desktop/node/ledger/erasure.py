@@ -222,7 +222,7 @@ def attached_blob(envelope: Envelope) -> tuple[bytes, int] | None:
     """Return (manifest hash, maximum size in bytes) of a command's blob, or None if it has none."""
     try:
         command = decode(COMMAND_SPECS[envelope.kind].command, envelope.body)
-    except (KeyError, InvalidDataError):
+    except KeyError, InvalidDataError:
         return None
     blob = command.attached_blob()
     if blob is None:
@@ -234,7 +234,7 @@ def referenced_blobs(envelope: Envelope) -> list[bytes]:
     """Return the `command_blobs` of a signed command, or none if it cannot be decoded."""
     try:
         command = decode(COMMAND_SPECS[envelope.kind].command, envelope.body)
-    except (KeyError, InvalidDataError):
+    except KeyError, InvalidDataError:
         return []
     return command_blobs(command)
 

@@ -29,7 +29,7 @@ def clear_stale_identity(folder: Path) -> None:
     """Delete the guest's identity unless it joined during the current OS boot."""
     try:
         boot_id = json.loads(filesystem.read(folder / GUEST_FILE))["run"]
-    except (FileNotFoundError, ValueError, KeyError, TypeError):
+    except FileNotFoundError, ValueError, KeyError, TypeError:
         boot_id = None
     if not _is_current_os_boot(boot_id):
         clear_identity(folder)
@@ -57,7 +57,7 @@ def read_join_time(folder: Path) -> int:
     """Return when the guest joined, in UTC milliseconds, or 0 if unknown."""
     try:
         return int(json.loads(filesystem.read(folder / GUEST_FILE))["joined_ms"])
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return 0
 
 

@@ -108,7 +108,7 @@ class CopyExpirer:
                 if is_due:
                     erasures = read_erasures(self._ledger.db)
                     await asyncio.to_thread(expire_copies, self._me.folder, self._me.cluster, day, erasures)
-            except (NodeError, OSError, sqlite3.Error):
+            except NodeError, OSError, sqlite3.Error:
                 _log.exception("could not delete expired copies of the data; will retry tomorrow")
 
     def _has_purged_since(self, index: int) -> bool:

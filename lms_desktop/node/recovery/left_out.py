@@ -55,7 +55,7 @@ class LeftOutWarning:
             return
         try:
             saved = msgspec.json.decode(filesystem.read(self._path), type=_SavedWarning)
-        except (OSError, msgspec.DecodeError):
+        except OSError, msgspec.DecodeError:
             return
         is_own = (saved.epoch_id, saved.owner) == (cluster.epoch_id, cluster.machine)
         if is_own and saved.alarm in LEFT_OUT_ALARMS:

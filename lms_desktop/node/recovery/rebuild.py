@@ -198,7 +198,7 @@ def _read_report(evidence: Path) -> dict[str, Any]:
     """Return a folder's report, or {} if it is missing or corrupt. Raises `OSError`."""
     try:
         report = json.loads(filesystem.read(evidence / REPORT_FILE))
-    except (FileNotFoundError, ValueError):
+    except FileNotFoundError, ValueError:
         return {}
     return report if isinstance(report, dict) else {}
 

@@ -65,7 +65,7 @@ def readable_rows(path: Path, table: str, first: int = 1) -> Iterator[Sequence[o
         db.execute("PRAGMA writable_schema=ON")  # also makes SQLite read a truncated file
         try:
             db.execute(f"SELECT * FROM {table} LIMIT 0")
-        except (sqlite3.DatabaseError, UnicodeError):
+        except sqlite3.DatabaseError, UnicodeError:
             return
         rowid = last_read = first - 1
         while rowid - last_read < _MAX_SALVAGE_GAP:

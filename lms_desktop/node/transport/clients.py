@@ -368,7 +368,7 @@ class RpcClient:
         seconds = call.timeout_s if call.progress is None else self._timeouts.transfer_silence_s
         return PeerError(
             code,
-            translatable(problem, seconds=f"{seconds:g}"),
+            translatable(problem, seconds=format(seconds, "g")),
             location=self._address,
             hint=translatable("Check that it is switched on and connected to the network."),
         )

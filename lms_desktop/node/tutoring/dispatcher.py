@@ -421,7 +421,7 @@ class QuestionDispatcher:
                 explains_passage=done.explains_passage,
             )
             answer = wire.at_version(answer, version).sign(self._cluster_id, self._key)
-        except (wire.WireError, ValueError):
+        except wire.WireError, ValueError:
             message = translatable("The answer is too long. Try asking a narrower question.")
             self._finish(question, AnswerFailed("too_long", message, True))
             return

@@ -222,5 +222,5 @@ def _discard_outdated_text(folder: Path) -> None:
 def _load_statuses(path: Path) -> dict[int, dict[str, DocumentStatus]]:
     try:
         return msgspec.json.decode(read(path), type=dict[int, dict[str, DocumentStatus]])
-    except (OSError, ValueError, msgspec.DecodeError):
+    except OSError, ValueError, msgspec.DecodeError:
         return {}  # it is only a cache

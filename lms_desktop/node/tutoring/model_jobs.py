@@ -93,7 +93,7 @@ class ModelJobs:
     async def _run(self, job: StartModelJob) -> None:
         try:
             status = await self._follow(self._spawn(job))
-        except (OSError, ValueError, msgspec.DecodeError):
+        except OSError, ValueError, msgspec.DecodeError:
             _log.exception("could not run the model job")
             status = 1
         if status:

@@ -66,7 +66,7 @@ class ModelSync:
         """The selected model's name: "" if explicitly none, or None if no selection was made."""
         try:
             return filesystem.read(self._models / ACTIVE_MODEL_FILE).decode().strip()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
 
     @property
@@ -83,7 +83,7 @@ class ModelSync:
                 (self._models / (name or "") / CHECKSUMS_FILE).stat().st_mtime_ns,
                 holds_conversations,
             )
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return name, 0, holds_conversations
 
     @property
@@ -193,7 +193,7 @@ def _list_model_files(folder: Path) -> tuple[ModelFile, ...]:
             ModelFile(name, (folder / name).stat().st_size, bytes.fromhex(digest))
             for digest, _, name in checksums
         )
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ()
 
 

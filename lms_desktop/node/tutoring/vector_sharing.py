@@ -121,7 +121,7 @@ class VectorSharing:
         try:
             async with asyncio.timeout(timeout_s):
                 batch = await self._transport.request(source, GetVectors(query), timeout_s)
-        except (PeerError, TimeoutError):
+        except PeerError, TimeoutError:
             return None
         if batch is None or sum(len(packed) for _, packed in batch.matrices) > MAX_VECTOR_BATCH_BYTES:
             return None

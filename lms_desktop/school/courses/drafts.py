@@ -324,7 +324,8 @@ def _find_unpublishable(db: Database, item: int | None, course: int) -> tuple[st
             sql = _QUIZ_ACTIVITY if is_quiz else activity_sql
             require_no_row(db, Outcome.HAS_STUDENT_ACTIVITY, sql, {"id": item, "course": course})
             require_no_scans(db, item)
-            return item_type, *row
+            title, position = row
+            return item_type, title, position
     return "", "", None
 
 

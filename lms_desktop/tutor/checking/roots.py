@@ -39,7 +39,7 @@ def solve(left: Expression, right: Expression) -> tuple[float, ...] | None:
                 return None
             poles = _real_roots(bottom)
             return tuple(root for root in _real_roots(top) if not is_among(root, poles))
-    except (_NotRationalError, FloatingPointError, np.linalg.LinAlgError):
+    except _NotRationalError, FloatingPointError, np.linalg.LinAlgError:
         return None
 
 

@@ -166,7 +166,7 @@ class TextCache:
             return ExtractedText(dict(pages), count, problem, dict(ocr_pages), dict(unverified))
         except OSError:
             return None
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             with contextlib.suppress(OSError):
                 filesystem.remove(path)
             return None
@@ -379,7 +379,7 @@ class ExtractorProcess:
                     if not isinstance(message, dict):
                         raise ValueError("expected a JSON object")
                     self._messages.put(message)
-        except (OSError, ValueError):  # the subprocess died or sent malformed output
+        except OSError, ValueError:  # the subprocess died or sent malformed output
             self._process.kill()
         finally:
             self._messages.put(None)

@@ -214,12 +214,13 @@ def _hub(repository: str, mirror: str) -> Iterator[Any]:
         if getattr(error, "errno", None) == errno.ENOSPC:
             message = translatable("The disk is full. Free up space and try again to resume the download.")
         else:
+            reason = f"HTTP {status}" if status else str(error).partition("\n")[0][:200]
             message = translatable(
                 "Could not download {name} from {url} ({reason}). Check the connection and try again to "
                 "resume.",
                 name=repository,
                 url=base,
-                reason=f"HTTP {status}" if status else str(error).partition("\n")[0][:200],
+                reason=reason,
             )
         raise DownloadInterruptedError(message) from error
     finally:

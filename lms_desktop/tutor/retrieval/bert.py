@@ -147,7 +147,9 @@ class TokenTable:
             for token_id in token_ids:
                 file.seek(self._start + token_id * self._width)
                 data += file.read(self._width)
-        return np.frombuffer(data, np.int8).reshape(-1, self._width) * self._scales[token_ids]
+        quantized = np.frombuffer(data, np.int8).reshape(-1, self._width)
+        embeddings: FloatArray = quantized * self._scales[token_ids]
+        return embeddings
 
 
 def load_initializers(folder: Path, *unused: str) -> dict[str, NDArray[Any]]:
@@ -158,7 +160,7 @@ def load_initializers(folder: Path, *unused: str) -> dict[str, NDArray[Any]]:
     return to_initializers((name, load_tensor(folder, name)) for name in names)
 
 
-def run_each(function: Callable[[_Input], Any], inputs: Iterable[_Input]) -> FloatArray:
+def run_each[Input](function: Callable[[_Input], Any], inputs: Iterable[_Input]) -> FloatArray:
     """Run a model on each input, in parallel, and stack the outputs.
 
     Inputs are not batched, because dynamic quantization would make an output depend on the rest of its batch.

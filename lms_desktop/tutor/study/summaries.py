@@ -102,4 +102,5 @@ def _statements(index: CourseIndex, rows: Sequence[int]) -> set[int]:
 def _locate(index: CourseIndex, sentence: int) -> tuple[Passage, int, int]:
     row = int(index.sentence_rows[sentence])
     passage = index.passages[row]
-    return passage, *passage.sentences[sentence - index.sentence_slice(row).start]
+    start, end = passage.sentences[sentence - index.sentence_slice(row).start]
+    return passage, start, end

@@ -64,7 +64,7 @@ class UsageMonitor:
 def _is_on_battery() -> bool:
     try:
         battery = psutil.sensors_battery()
-    except (OSError, ValueError):  # no power supply information, as in some containers
+    except OSError, ValueError:  # no power supply information, as in some containers
         return False
     return battery is not None and battery.power_plugged is False
 

@@ -38,7 +38,7 @@ def rescale(window: QWidget, percent: int) -> bool:
     """Scale the whole app, keeping the window's size on the screen. Return False if this Qt cannot."""
     try:
         set_factor = ctypes.PyDLL(_LIBRARY)[_SET_GLOBAL_FACTOR]
-    except (OSError, AttributeError):
+    except OSError, AttributeError:
         return False
     geometry = window.normalGeometry()
     before = window.screen().devicePixelRatio()

@@ -193,7 +193,7 @@ class FileThumbnails(QListView):
 async def _render(entry: CheckedFile, side: int) -> QImage:
     try:
         output = await render_thumbnail(await asyncio.to_thread(entry.path.read_bytes), entry.file.name, side)
-    except (OSError, ResourceLimitError):  # Submitting reports a file that has gone.
+    except OSError, ResourceLimitError:  # Submitting reports a file that has gone.
         return QImage()
     if output is None or len(output.pixels) != 4 * output.width * output.height:
         return QImage()

@@ -115,7 +115,7 @@ class FilesPage(Page):
             try:
                 if stored.files:
                     await self._show(self.chooser.currentData())
-            except (NodeRequestError, NodeUnreachableError):
+            except NodeRequestError, NodeUnreachableError:
                 self._stored = None  # so that "Try again" downloads the file
                 raise
 

@@ -266,7 +266,7 @@ class RichTextView(QTextBrowser):
                 self._results[embed] = await (
                     self._load_image(embed) if isinstance(embed, AttachedImage) else render_embed(embed)
                 )
-            except (ResourceLimitError, OSError):  # do not let one document monopolise the subprocess
+            except ResourceLimitError, OSError:  # do not let one document monopolise the subprocess
                 self._results = dict.fromkeys(self._embeds()) | self._results
             if time.monotonic() - drawn_at > REDRAW_INTERVAL_S:
                 self._render()

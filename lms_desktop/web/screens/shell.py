@@ -135,7 +135,7 @@ async def _build(app: App, route: str) -> Element:
     try:
         function = ROUTES[name]
         arguments = inspect.signature(function).bind(app, *map(_parse_id, parts)).args
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         raise not_found_error() from None
     try:
         return await function(*arguments)

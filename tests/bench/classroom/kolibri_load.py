@@ -64,7 +64,7 @@ class Learner:
         interaction = {"item": item, "answer": answer, "correct": 1, "time_spent": 1, "replace": True}
         try:
             reply = self._request("PUT", f"logger/trackprogress/{self._session}/", interactions=[interaction])
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return False
         return bool(reply["attempts"])
 

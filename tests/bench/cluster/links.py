@@ -143,7 +143,7 @@ class Lesson:
         async def finishes(student: Session) -> bool:
             try:
                 return await asyncio.wait_for(work(student), self.limit_s)
-            except (ClientError, TimeoutError):
+            except ClientError, TimeoutError:
                 return False
 
         uplink = self.school.network.uplink

@@ -356,7 +356,7 @@ class KeyboardScenario:
                 started_at = time.monotonic()
                 try:
                     keystrokes = await task(self)
-                except (AssertionError, TimeoutError):
+                except AssertionError, TimeoutError:
                     self._drivers[-1].screenshot(self.folder / "failed.png")
                     raise
                 print(f"| {title} | {keystrokes} | {time.monotonic() - started_at:.0f} |", flush=True)

@@ -31,7 +31,7 @@ async def main(folder: Path) -> None:
         while line := await asyncio.to_thread(sys.stdin.readline):
             try:
                 _obey(school, line.split())
-            except (KeyError, ValueError):
+            except KeyError, ValueError:
                 print("Enter MBIT_PER_S, MBIT_PER_S LOSS_PERCENT or kill NAME.")
             print(f"{school.network.uplink.carried_bytes() / 1e6:.1f} MB have crossed the link.", flush=True)
 

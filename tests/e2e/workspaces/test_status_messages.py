@@ -6,7 +6,7 @@ from unittest.mock import patch
 from lms_desktop.client.workspaces.status_messages import describe_problems, describe_saving
 from lms_desktop.trust.receipts import FileEntry
 from tests.e2e.lab import Classroom
-from tests.e2e.workspaces.test_workspaces import set_up_computers
+from tests.e2e.workspaces.computers import set_up_computers
 from tests.support.async_tests import async_test
 
 

@@ -256,7 +256,7 @@ def can_use_namespaces() -> bool:
     try:
         with contextlib.closing(NamespaceNetwork(2)) as network:
             network.shape(network.link(0), Shape(1, loss=0.01))
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return False
     return True
 

@@ -251,7 +251,7 @@ def _start_index(path: Path, assignment: int) -> None:
 def _belongs_to_assignment(path: Path, assignment: int) -> bool:
     try:
         headings, first, *_others = parse_exported_csv((path / INDEX_FILE).read_text("utf-8-sig"))
-    except (OSError, ValueError, csv.Error):
+    except OSError, ValueError, csv.Error:
         return False
     return dict(zip(headings, first, strict=False)).get("assignment") == str(assignment)
 

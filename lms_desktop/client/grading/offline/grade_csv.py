@@ -304,7 +304,7 @@ def _validate_row(row: StudentRow[GradingRow], sheet: Sheet, scale: ColumnScale 
         return result(ImportState.STALE, before, _("The grade has changed since this file was exported."))
     try:
         student, warning = _for_listed_version(student, line)
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return result(rejected, before, _("This student has no submission with that version number."))
     return result(ImportState.CHANGE, after, warning)
 

@@ -50,7 +50,7 @@ async def download_scripts(
     for done, (row, name) in enumerate(zip(rows, portable_paths(names), strict=True), 1):
         try:
             pdf = await _annotated_pdf(session, row)
-        except (NodeUnreachableError, SignedOutError):
+        except NodeUnreachableError, SignedOutError:
             raise
         except UserFacingError as error:
             failed.append((row.name, str(error)))

@@ -579,7 +579,7 @@ class QuizScorer:
                 )
             except UpdateRequiredError:
                 raise
-            except (CannotDecryptError, NodeRequestError):  # The totals in the grade are still kept.
+            except CannotDecryptError, NodeRequestError:  # The totals in the grade are still kept.
                 review = None
                 incomplete.add(row.student)
             if review is None:

@@ -53,7 +53,7 @@ async def find_outdated_quizzes(bank: ItemBank, question_id: int, before: QuizIt
             continue
         try:
             key = await load_stored_key(bank, quiz)
-        except (CannotDecryptError, NodeRequestError):
+        except CannotDecryptError, NodeRequestError:
             outdated.append(OutdatedQuiz(quiz, QuestionCopyState.UNREADABLE))
             continue
         if key is None or question_id not in key.sources:

@@ -210,7 +210,7 @@ async def load_quiz_questions(
     for version in wanted:
         try:
             version.ids, version.items = await _read_questions(bank, version)
-        except (CannotDecryptError, NodeRequestError):
+        except CannotDecryptError, NodeRequestError:
             version.is_readable = False
     return [*wanted, *filter(is_wanted, await _list_practice_outside_plan(bank))]
 

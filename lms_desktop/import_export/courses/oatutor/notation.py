@@ -70,7 +70,7 @@ def read_expression(tex: str) -> Expression | None:
         return None
     try:
         text = _read_until(deque(re.findall(r"\\[a-zA-Z]+|\\?.", tex.strip())), "")
-    except (IndexError, RecursionError):
+    except IndexError, RecursionError:
         return None
     subject = LEADING_NAME.match(text)
     letters = _FUNCTION.sub(" ", text[subject.end() if subject else 0 :])
