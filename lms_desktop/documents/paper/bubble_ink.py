@@ -119,7 +119,8 @@ def _ink_around(
     start = np.floor(np.concatenate(centres).min(0) - margin)
     end = np.ceil(np.concatenate(centres).max(0) + margin)
     size = np.round((end - start) * scale).astype(int)
-    part = page.crop((*start, *end)).convert("L").resize(tuple(size), Image.Resampling.HAMMING)
+    part = page.crop((*start.tolist(), *end.tolist())).convert("L")
+    part = part.resize(tuple(size), Image.Resampling.HAMMING)
     indices = [((points - start) * size / (end - start)).astype(int) for points in centres]
     return measure_ink(part, window=4 * _RADIUS + 3, band_length=12 * _RADIUS + 1), indices
 

@@ -96,7 +96,8 @@ def _find_fourth_code(grey: Image.Image, found: Sequence[FoundCode]) -> list[Fou
     def is_wanted(code: FoundCode) -> bool:
         return code.page == found[0].page and code.corner == missing
 
-    nearby = _search(grey.crop((*start, *end)), lambda codes: any(map(is_wanted, codes)))
+    box = (*start.tolist(), *end.tolist())  # Pillow refuses numpy's integers
+    nearby = _search(grey.crop(box), lambda codes: any(map(is_wanted, codes)))
     return [code._replace(outline=code.outline + start) for code in nearby if is_wanted(code)]
 
 
@@ -126,7 +127,7 @@ def locate_page(codes: Sequence[FoundCode], page: PrintedPage) -> PageLocation:
 
 def measure_contrast(code: FoundCode, grey: Image.Image) -> float:
     """Return how dark a QR code's black print is relative to the paper, from 0 (invisible) to 1."""
-    pixels = np.asarray(grey.crop((*code.outline.min(0), *code.outline.max(0))))
+    pixels = np.asarray(grey.crop((*code.outline.min(0).tolist(), *code.outline.max(0).tolist())))
     dark, light = np.percentile(pixels, (10, 90))
     return float(1 - dark / max(light, 1))
 
