@@ -23,6 +23,7 @@ from lms_desktop.node.tentative_reads import TentativeReads
 from lms_desktop.protocol.local import FetchRows, RowsPage, RunQuery
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.school.queries import QUERIES, Query, Row
+from lms_desktop.system import filesystem
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.wire import encode
 
@@ -141,7 +142,7 @@ class QueryService:
         """Return the applied index and the encoded pages. Runs on the worker thread."""
         arguments = query.decode_arguments(encoded_arguments)
         if self._db is None:
-            uri = f"{self._host.storage.path.resolve().as_uri()}?mode=ro"
+            uri = f"{filesystem.sqlite_uri(self._host.storage.path)}?mode=ro"
             self._db = sqlite3.connect(
                 uri, uri=True, isolation_level=None, check_same_thread=False, cached_statements=256
             )

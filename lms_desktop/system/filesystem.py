@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO, BinaryIO, ParamSpec, TypeVar
+from urllib.parse import quote
 
 RETRY_TIMEOUT_S = 1.0
 """Matches SQLite's retry period on Windows (`winIoerrRetry`)."""
@@ -235,3 +236,12 @@ def is_exposed(path: Path) -> bool:
 
         return bool(acl.find_untrusted_accounts(path, acl.READ))
     return bool(stat.S_IMODE(path.stat().st_mode) & 0o077)
+
+
+def sqlite_uri(path: Path) -> str:
+    """Return the URI of a database, to which SQLite's parameters can be appended.
+
+    `Path.as_uri` would import an HTTP client into every node. It also turns a network path into a host name,
+    which SQLite refuses (https://www.sqlite.org/uri.html).
+    """
+    return "file:" + quote(os.fsencode(path.resolve()), safe="")

@@ -3,8 +3,10 @@
 import asyncio
 import errno
 import os
+import sqlite3
 import stat
 from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -270,3 +272,11 @@ def test_directory_fsync_ignores_lack_of_support_but_not_disk_errors(
     fail_fsync(monkeypatch, errno.EIO)
     with pytest.raises(OSError, match="EIO"):
         filesystem.fsync_directory(tmp_path)
+
+
+@pytest.mark.parametrize("name", ["plain", "50% #1 & more", "école مدرسة"])
+def test_sqlite_opens_a_database_by_its_uri(tmp_path: Path, name: str) -> None:
+    with closing(sqlite3.connect(tmp_path / name)) as db:
+        db.execute("PRAGMA user_version = 7")
+    with closing(sqlite3.connect(f"{filesystem.sqlite_uri(tmp_path / name)}?mode=ro", uri=True)) as db:
+        assert db.execute("PRAGMA user_version").fetchone() == (7,)

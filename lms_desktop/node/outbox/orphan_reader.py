@@ -38,6 +38,7 @@ from lms_desktop.school.records import RECORD_TYPES
 from lms_desktop.school.rules import COMMAND_SPECS, has_trait, select_int
 from lms_desktop.school.schema import Trait, derive_record_id
 from lms_desktop.school.submissions.submissions import Submission
+from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope, decode_payload
 from lms_desktop.wire import InvalidDataError, decode, encode
 
@@ -304,7 +305,7 @@ def _build_orphan(
 
 
 def _connect(path: Path) -> closing[sqlite3.Connection]:
-    return closing(sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro", uri=True))
+    return closing(sqlite3.connect(f"{filesystem.sqlite_uri(path)}?mode=ro", uri=True))
 
 
 def _open_log(db: sqlite3.Connection, folder: Path) -> TieredLogReader:

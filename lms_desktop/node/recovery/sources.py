@@ -33,6 +33,7 @@ from lms_desktop.protocol.alarms import Alarm, Capability
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.school.people.people import Role
 from lms_desktop.school.people.recovery_kit import KitStatus, registered_kit
+from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import next_head
 from lms_desktop.trust.statements import repair_grant_statement, repair_read_statement
 
@@ -187,7 +188,7 @@ def _read_log(path: Path, first: int) -> tuple[Entry, ...]:
 def _segment_rows(folder: Path, first: int) -> Iterator[tuple[object, ...]]:
     """Yield the entries of segment files, even if the database that registered them is lost."""
     with closing(
-        sqlite3.connect(f"{(folder.parent / LEDGER_FILE).resolve().as_uri()}?mode=ro", uri=True)
+        sqlite3.connect(f"{filesystem.sqlite_uri(folder.parent / LEDGER_FILE)}?mode=ro", uri=True)
     ) as db:
         for path in sorted(folder.glob("[0-9]" * 6 + ".index")):
             size = (path.stat().st_size - segment_format.INDEX_HEADER_BYTES) // segment_format.RECORD_BYTES

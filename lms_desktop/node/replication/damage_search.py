@@ -17,6 +17,7 @@ from typing import Final
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.machine.runtime import seconds_to_next_tick
 from lms_desktop.node.storage import database
+from lms_desktop.system import filesystem
 
 REST_FACTOR: Final = 20
 """The pause after a step, as a multiple of its duration. The search gets at most 5% of the disk's time."""
@@ -91,7 +92,7 @@ async def find_database_corruption(path: Path, table: str | None = None) -> str 
 
 
 def _connect(path: Path) -> sqlite3.Connection:
-    return sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro", uri=True, check_same_thread=False)
+    return sqlite3.connect(f"{filesystem.sqlite_uri(path)}?mode=ro", uri=True, check_same_thread=False)
 
 
 def _describe_corruption(db: sqlite3.Connection, table: str | None) -> str | None:

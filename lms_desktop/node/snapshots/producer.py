@@ -209,7 +209,7 @@ class SnapshotProducer:
     def _schedule(self, last: Entry) -> None:
         host = self._host
         manifest = _describe(self._ledger, last, host.entry)
-        uri = f"{host.storage.path.resolve().as_uri()}?mode=ro"
+        uri = f"{filesystem.sqlite_uri(host.storage.path)}?mode=ro"
         db = sqlite3.connect(uri, uri=True, isolation_level=None, check_same_thread=False)
         db.execute("BEGIN")
         db.execute("SELECT applied FROM ledger_state").fetchall()  # The first read fixes what it sees.

@@ -61,7 +61,7 @@ def _replacement_path(path: Path) -> Path:
 
 def readable_rows(path: Path, table: str, first: int = 1) -> Iterator[Sequence[object]]:
     """Yield the rows of a corrupt database from row ID `first`, seeking past those that cannot be read."""
-    with closing(sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro", uri=True)) as db:
+    with closing(sqlite3.connect(f"{filesystem.sqlite_uri(path)}?mode=ro", uri=True)) as db:
         db.execute("PRAGMA writable_schema=ON")  # also makes SQLite read a truncated file
         try:
             db.execute(f"SELECT * FROM {table} LIMIT 0")
