@@ -16,6 +16,7 @@ from PySide6.QtWidgets import QApplication, QWidget
 from pytestqt.qtbot import QtBot
 
 from lms_desktop import i18n
+from lms_desktop.client.files import local_autosaves
 from lms_desktop.client.formatting import set_cluster_clock_offset
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.tutoring import host_tutor
@@ -57,6 +58,7 @@ def themed_app(qapp: QApplication) -> Iterator[QApplication]:
 @pytest.fixture(autouse=True)
 def loop(themed_app: QApplication) -> Iterator[asyncio.AbstractEventLoop]:
     """The app's event loop, running throughout the test. Windows and tasks that are left end with it."""
+    local_autosaves._held.clear()  # an earlier test's full disk would make the window ask before quitting
     with running_loop(themed_app) as loop:
         yield loop
     for window in themed_app.topLevelWidgets():

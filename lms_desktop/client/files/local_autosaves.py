@@ -89,8 +89,12 @@ def log_autosave_error(error: ClientError) -> None:
     log.warning("%s", error.message)
 
 
-async def write_held_autosaves() -> None:
-    """Try again to write the autosaves, of any user, that are only in memory. It needs no keys."""
+async def write_held_autosaves() -> bool:
+    """Try again to write the autosaves, of any user, that are only in memory. It needs no keys.
+
+    Returns:
+        Whether none is left.
+    """
 
     def write_all() -> None:
         for path, ciphertext in list(_held.items()):
@@ -100,6 +104,7 @@ async def write_held_autosaves() -> None:
 
     if _held:
         await asyncio.get_running_loop().run_in_executor(_worker, write_all)
+    return not _held
 
 
 class LocalAutosaveStore:

@@ -33,6 +33,8 @@ from lms_desktop.views.widgets.clipboard import clear_clipboard, clear_own_clipb
 from lms_desktop.views.widgets.common import EmptyState, button, named, shortcut, vbox
 from lms_desktop.views.widgets.dialogs import (
     HELP_KEY,
+    ConfirmPrompt,
+    confirm,
     set_default_folder,
     standard_folder,
     suspend_dialog,
@@ -581,10 +583,10 @@ class AppWindow(QWidget):
             shell.show_edited_files()
             await shell.context.workspaces.release_autosaves()
 
-    async def _write_held_autosaves(self) -> None:
+    async def _write_held_autosaves(self) -> bool:
         from lms_desktop.client.files.local_autosaves import write_held_autosaves
 
-        await write_held_autosaves()
+        return await write_held_autosaves()
 
     async def _delete_abandoned_copies(self, session: Session) -> None:
         """Delete the copies of students' data that a power cut, or someone who never signed out, has left."""
@@ -934,10 +936,27 @@ class AppWindow(QWidget):
             await self._delete_downloads(self.session)
             self.close()
 
-    def closeEvent(self, event: QCloseEvent) -> None:
-        if self.shell is not None and event.spontaneous():  # the user's click; a shutdown cannot wait
-            event.ignore()
+    async def _confirm_quit(self) -> None:
+        """Quit, after a confirmation if that would lose anyone's typing."""
+
+        async def leave() -> None:
             self.tasks.start(self._confirm_leave(_("&Quit anyway"), self._close_after_saves), key="leave")
+
+        if await self._write_held_autosaves():
+            await self._confirm_leave(_("&Quit anyway"), self._close_after_saves)
+            return
+        message = _(
+            "Some typing could not be saved on this computer, and may be lost if you quit. Free some disk "
+            "space, or ask IT for help, and then quit."
+        )
+        prompt = ConfirmPrompt(_("Before you leave"), message, _("&Quit anyway"), danger=True)
+        confirm(self, "unsaved_typing", prompt, self.messages, leave)
+
+    def closeEvent(self, event: QCloseEvent) -> None:
+        has_had_user = self._held_autosaves_timer.isActive()
+        if has_had_user and event.spontaneous():  # the user's click; a shutdown cannot wait
+            event.ignore()
+            self.tasks.start(self._confirm_quit(), key="leave")
             return
         if self.shell is not None and self.shell.pending_saves:
             event.ignore()

@@ -18,6 +18,7 @@ from lms_desktop import views
 from lms_desktop.client.connection.link import ConnectionChanged
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.errors import InvalidInputError, NodeUnreachableError
+from lms_desktop.client.files.local_autosaves import LocalAutosaveStore, SavedText
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.views.courses.announcements import AnnouncementDialog
@@ -383,3 +384,30 @@ def test_errors_are_dismissed_when_resolved(open_app: OpenApp) -> None:
         assert zofia.window.toasts.open_toasts()
         resolve()
         assert not zofia.window.toasts.open_toasts()
+
+
+@pytest.mark.parametrize("is_signed_in", [True, False])
+def test_quitting_asks_first_while_typing_is_only_in_memory(open_app: OpenApp, is_signed_in: bool) -> None:
+    omar = open_app("A").sign_in("omar")
+    session = omar.window.session
+    blocked = session.user_data / "blocked"
+    blocked.touch()
+    store = LocalAutosaveStore(blocked, bytes(32))
+
+    async def type_on_a_full_disk() -> None:
+        store.save_soon("essay", SavedText("typed"))
+        assert not await store.flush()
+
+    omar.run(type_on_a_full_disk())
+    if not is_signed_in:
+        sign_out(omar)
+    omar.window.closeEvent(CloseButtonClick())
+    omar.wait_for_text("could not be saved on this computer")
+    omar.press("unsaved_typing.cancel", settle=False)
+    omar.wait_until_closed("unsaved_typing")
+    assert omar.window.isVisible()
+
+    blocked.unlink()
+    omar.window.closeEvent(CloseButtonClick())
+    omar.wait_until(lambda: not omar.window.isVisible())
+    assert len(list(blocked.iterdir())) == 1
