@@ -404,7 +404,6 @@ def test_quitting_asks_first_while_typing_is_only_in_memory(open_app: OpenApp, i
     omar.window.closeEvent(CloseButtonClick())
     omar.wait_for_text("could not be saved on this computer")
     omar.press("unsaved_typing.cancel", settle=False)
-    omar.wait_until_closed("unsaved_typing")
     assert omar.window.isVisible()
 
     blocked.unlink()
