@@ -9,12 +9,18 @@ import sys
 from pathlib import Path
 
 from wasmtime import Config, Engine
+from wasmtime._bindings import wasmtime_config_async_stack_size_set
 from wasmtime.component import Component
 
 from lms_desktop.resources import resource
 from lms_desktop.system import filesystem
 
 GUEST_PACKAGES = ("pytest", "_pytest", "py", "pluggy", "iniconfig", "packaging", "pygments")
+GUEST_STACK_BYTES = 3 << 20
+"""Enough for a cached function to recurse as deeply as Python's default limit allows.
+
+With 4 MiB, Python's own stack would end first. Its RecursionError would look like the student's mistake.
+"""
 _NEEDED_LEXERS = {"__init__.py", "_mapping.py", "diff.py", "python.py"}
 
 
@@ -22,7 +28,9 @@ def create_engine(target: str = "") -> Engine:
     """Return an engine that counts instructions. With a target triple, it compiles for any such CPU."""
     config = Config()
     config.consume_fuel = True
-    config.max_wasm_stack = 2 << 20  # the maximum; the default ends cached recursion before depth 300
+    # The stack may not exceed the size for async calls, although we make none. `Config` cannot set that size.
+    wasmtime_config_async_stack_size_set(config.ptr(), GUEST_STACK_BYTES)
+    config.max_wasm_stack = GUEST_STACK_BYTES
     if target:
         config.target = target
     return Engine(config)

@@ -265,7 +265,10 @@ def is_pause(error):
         return False
     code = dis.get_instructions(caller.tb_frame.f_code)
     following = [instruction.opname for instruction in code if instruction.offset > caller.tb_lasti]
-    is_last_statement = following[1:3] == ["LOAD_CONST", "RETURN_VALUE"]
+    is_last_statement = following[1:3] in (
+        ["LOAD_CONST", "RETURN_VALUE"],
+        ["LOAD_COMMON_CONSTANT", "RETURN_VALUE"],
+    )
     return following[0] == "POP_TOP" or (following[0] in ("STORE_NAME", "STORE_FAST") and is_last_statement)
 
 
