@@ -809,7 +809,7 @@ async def _encrypt_and_queue(
     return item
 
 
-async def submit_contents(
+async def submit_contents(  # noqa: PLR0913
     session: Session,
     assignment: int,
     student: int,
@@ -818,12 +818,14 @@ async def submit_contents(
     saved_at: int,
     replaces: int | None,
     attempt: int | None = None,
+    is_answer_attached: bool = False,
 ) -> OutboxItem:
     """Queue autosaved work as a student's submission. If the user is their staff, it counts as collected.
 
     Args:
         saved_at: When the student saved it, in Unix ms.
         replaces: See `Submission`, also for `attempt`.
+        is_answer_attached: See `SubmissionContent`.
     """
     row = await get_assignment(session, assignment)
     files = tuple(file for file, _data in contents)
@@ -832,6 +834,8 @@ async def submit_contents(
     nonce = generate_file_nonce()
     context = command_id.context(SUBMISSION, row.course, assignment)
     details, file_list = _describe_files(files, "", nonce)
+    if row.content.kind.takes_text_and_files:
+        details = replace(details, is_answer_attached=is_answer_attached)
     blob = b"".join([*(data for _file, data in contents), file_list])
     manifest = await upload_files(session.link, (), key=FileKey(item_key, context), trailer=blob)
     staff = await session.decryptor.staff_recipient(row.course, student)

@@ -196,10 +196,15 @@ async def collect_work(session: Session, work: CollectableWork) -> OutboxItem:
         (replace(file.entry, executable=False), await read_collectable(session, work, file))
         for file in work.files
     ]
+    is_answer_attached = not work.typed.strip() and ANSWER_FILE_NAME in [
+        file.name for file, _data in contents
+    ]
     if work.kept and row.current_version is not None:
         current = await open_submission(session, version=row.current_version)
         names = {file.name for file in work.kept}
         contents += [(file, await current.read(file)) for file in current.files if file.name in names]
+        if ANSWER_FILE_NAME in names:
+            is_answer_attached = current.is_answer_attached
         contents.sort(key=lambda content: content[0].name)
     return await submit_contents(
         session,
@@ -208,4 +213,5 @@ async def collect_work(session: Session, work: CollectableWork) -> OutboxItem:
         contents,
         saved_at=work.saved_at,
         replaces=row.current_submission,
+        is_answer_attached=is_answer_attached,
     )

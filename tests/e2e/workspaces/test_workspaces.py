@@ -307,6 +307,25 @@ async def test_collecting_an_answer_with_files_takes_the_newest_of_each(computer
 
 
 @async_test
+async def test_a_collected_file_named_like_a_typed_answer_stays_a_file(computers: Computers) -> None:
+    async def is_attached() -> bool:
+        version = (await computers.preview()).row.current_version
+        return (await open_submission(computers.room.instructor, version=version)).is_answer_attached
+
+    await computers.edit(submission_type=SubmissionType.TEXT_AND_FILES)
+    workspace = await computers.open("1")
+    await save(workspace, {"answer.txt": "42"})
+    assert (await computers.collect())["answer.txt"] == "42"
+    assert await is_attached()
+    await save(workspace, {"main.py": "later"})
+    assert (await computers.collect())["answer.txt"] == "42"
+    assert await is_attached()
+    await computers.type("Mars")
+    assert (await computers.collect())["answer.txt"] == "Mars"
+    assert not await is_attached()
+
+
+@async_test
 async def test_collecting_takes_the_typed_answer_if_only_required_files_are_allowed(
     computers: Computers,
 ) -> None:
