@@ -15,9 +15,8 @@ import strings
 import zmq
 from hypothesis import HealthCheck, settings
 
-from lms_desktop.cli import admin
 from lms_desktop.sandbox import process as sandbox_process
-from lms_desktop.system import subprocesses
+from lms_desktop.system import limited_process, subprocesses
 from lms_desktop.system.drives import SIMULATED_DRIVES_VARIABLE
 from lms_desktop.system.zmq_loop import new_selector_loop
 from lms_desktop.tutor.model_catalog import MINILM, SEARCH_MODELS_FOLDER
@@ -52,8 +51,9 @@ if sys.platform == "win32":  # the default proactor loop cannot watch ZeroMQ soc
 # Leave such contexts to process exit.
 zmq.Context.__del__ = lambda context: None  # type: ignore[method-assign]
 
-# Tests call `admin.main` in this process. A lower priority would starve every later test of the same worker.
-vars(admin)["lower_priority"] = lambda: None
+# Tests call commands in this process. A lower priority would starve every later test of the same worker.
+_raise_niceness = limited_process._raise_niceness
+limited_process._raise_niceness = lambda task: None if task == os.getpid() else _raise_niceness(task)
 
 # pytest shows the values of a failed assertion only in test modules and in helpers that are listed here.
 pytest.register_assert_rewrite(
