@@ -189,6 +189,32 @@ def test_renames_and_deletes_go_through_the_filesystem_module() -> None:
     assert not [location for module in MODULES if module != wrapper for location in direct_file_moves(module)]
 
 
+KEEPERS_OF_WORK = (
+    "node/",
+    "backup/",
+    "client/files/local_autosaves.py",
+    "client/submissions/working_copies.py",
+    "client/workspaces/folder.py",
+)
+HARMLESS_LOOKUPS = {
+    "backup/year_archive.py": ["self.path.is_dir()"],  # only chooses an error message
+    "client/submissions/working_copies.py": ["path.is_file()"],  # the other files must still be encrypted
+    "node/backup/known_drives.py": ["folder.is_dir()"],  # refuses the drive
+    "node/machine/sleep_inhibitor.py": ["LOGIND_SEATS_DIR.is_dir()"],
+}
+
+
+def test_code_that_keeps_work_does_not_take_a_failed_lookup_for_a_missing_file() -> None:
+    """`Path.exists` and its relatives return False on any error. Use those of the filesystem module."""
+    lookups = {
+        path: calls
+        for module in MODULES
+        if (path := path_in_package(module)).startswith(KEEPERS_OF_WORK)
+        if (calls := re.findall(r"[\w.]*\.(?:exists|is_file|is_dir)\(\)", module.read_text("utf-8")))
+    }
+    assert lookups == HARMLESS_LOOKUPS
+
+
 @pytest.mark.parametrize(
     ("pattern", "owner"),
     [

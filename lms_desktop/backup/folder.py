@@ -121,7 +121,7 @@ def list_backups(folder: Path) -> list[BackupListing]:
     paths: list[Path] = []
     failure: BackupFolderUnavailableError | None = None
     try:
-        school_dirs = [path for path in _glob_strict(folder, f"{PREFIX}*") if path.is_dir()] or [folder]
+        school_dirs = list(filter(filesystem.is_dir, _glob_strict(folder, f"{PREFIX}*"))) or [folder]
     except OSError as error:
         raise unavailable_error(folder, error) from error
     for school_dir in school_dirs:

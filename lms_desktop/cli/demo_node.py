@@ -11,6 +11,7 @@ from lms_desktop.node import service
 from lms_desktop.node.machine.identity import KEY_FILE
 from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
 from lms_desktop.node.storage.database import LEDGER_FILE
+from lms_desktop.system import filesystem
 
 EXIT_REFUSED = 2
 
@@ -21,7 +22,7 @@ def main(clock_file: str, arguments: Sequence[str]) -> int:
     It must never set the time of a real school, so it needs an unused data folder and a loopback address.
     """
     options = parse_options(arguments)
-    is_new = not any((options.data / name).exists() for name in (KEY_FILE, LEDGER_FILE))
+    is_new = not any(filesystem.exists(options.data / name) for name in (KEY_FILE, LEDGER_FILE))
     if not is_new or options.host != "127.0.0.1" or options.provision is not None:
         print("A demo node can only start a new school on 127.0.0.1.", file=sys.stderr)
         return EXIT_REFUSED

@@ -264,8 +264,8 @@ def _load_layout(folder: Path) -> PrintLayout:
 def _list_files(paths: Sequence[Path]) -> list[Path]:
     files = []
     for path in paths:
-        if os.path.isdir(path):  # noqa: PTH112 - `Path.is_dir` raises if it has no permission
-            files += sorted(child for child in path.rglob("*") if child.is_file())
+        if path.is_dir():
+            files += sorted(filter(filesystem.may_be_file, path.rglob("*")))
         else:
             files.append(path)
     return files

@@ -122,7 +122,7 @@ def _walk(scan: FolderScan, exclude: Path | None) -> Iterator[Path]:
             scan.skip(path, _("Hidden files are not included."))
         elif path == exclude:
             scan.skip(path, _("It is the demo's output folder."))
-        elif is_folder and os.path.islink(path):  # noqa: PTH114  # Path.is_symlink raises PermissionError
+        elif is_folder and path.is_symlink():
             scan.skip(path, _("Links and shortcuts are not supported."))
         else:
             return True

@@ -65,10 +65,10 @@ def keep(folder: Path) -> None:
         clear_data_dir(folder, _RECORDS)
         staging.mkdir()
         _move_to_image(folder)
-    elif (staging / LEDGER_FILE).exists():  # The last attempt was interrupted.
+    elif filesystem.exists(staging / LEDGER_FILE):  # The last attempt was interrupted.
         clear_data_dir(folder, (*_RECORDS, _STAGING_FOLDER))
         _move_to_image(folder)
-    elif (image / LEDGER_FILE).exists():
+    elif filesystem.exists(image / LEDGER_FILE):
         filesystem.remove(image / ACCEPTED_FILE, missing_ok=True)
         clear_data_dir(folder, (IMAGE_FOLDER,))
     else:
@@ -86,7 +86,7 @@ def keep(folder: Path) -> None:
 def _move_to_image(folder: Path) -> None:
     staging = folder / _STAGING_FOLDER
     for name in _RECORDS:
-        if (folder / name).exists():
+        if filesystem.exists(folder / name):
             filesystem.replace(folder / name, staging / name)
     filesystem.fsync_directory(staging)
     filesystem.replace(staging, folder / IMAGE_FOLDER)
@@ -95,11 +95,11 @@ def _move_to_image(folder: Path) -> None:
 def discard_if_interrupted(folder: Path) -> None:
     """Delete the records that an interrupted `keep` has left, because no erasure would reach them."""
     staging = folder / _STAGING_FOLDER
-    if not staging.exists():
+    if not filesystem.exists(staging):
         return
-    if not (folder / LEDGER_FILE).exists():  # The other records belong to the ledger that was moved.
+    if not filesystem.exists(folder / LEDGER_FILE):  # The other records belong to the ledger that was moved.
         filesystem.remove(folder / f"{LEDGER_FILE}-wal", missing_ok=True)
-        if (folder / SEGMENTS_DIR).exists():
+        if filesystem.exists(folder / SEGMENTS_DIR):
             filesystem.remove_folder(folder / SEGMENTS_DIR)
         filesystem.fsync_directory(folder)
     filesystem.remove_folder(staging)
@@ -116,10 +116,10 @@ def require_data_dir(folder: Path) -> None:
         folder / IMAGE_FOLDER / LEDGER_FILE,
         folder / _STAGING_FOLDER / LEDGER_FILE,
     )
-    if any(path.exists() for path in signs):
+    if any(filesystem.exists(path) for path in signs):
         return
     from_installer = (PROVISIONING_FILE, LOG_FOLDER)
-    if not folder.is_dir() or any(path.name not in from_installer for path in folder.iterdir()):
+    if not filesystem.is_dir(folder) or any(path.name not in from_installer for path in folder.iterdir()):
         raise NodeError(
             translatable("This is not a data folder of LMS Desktop, so nothing was deleted"),
             location=str(folder),
@@ -168,7 +168,7 @@ async def offer(
         Whether the next boot will install them. The caller must then restart before it stores anything.
     """
     image = me.folder / IMAGE_FOLDER
-    if not (image / LEDGER_FILE).exists():
+    if not filesystem.exists(image / LEDGER_FILE):
         return False
     try:
         await asyncio.to_thread(database.read_ahead, image / LEDGER_FILE)
@@ -232,14 +232,14 @@ def _hand_over(storage: LogStorage, last: Position, incarnation: bytes) -> None:
 def install_if_accepted(folder: Path) -> None:
     """Replace the empty ledger with the records that `offer` accepted. After a crash, call it again."""
     image = folder / IMAGE_FOLDER
-    if not (image / ACCEPTED_FILE).exists():
+    if not filesystem.exists(image / ACCEPTED_FILE):
         return
-    if (image / LEDGER_FILE).exists():
+    if filesystem.exists(image / LEDGER_FILE):
         for suffix in ("-wal", "-shm"):
             filesystem.remove(folder / f"{LEDGER_FILE}{suffix}", missing_ok=True)
         segments = folder / SEGMENTS_DIR
         segments.mkdir(exist_ok=True)
-        for path in list(image.glob(f"{SEGMENTS_DIR}/*")):
+        for path in filesystem.list_matching(image / SEGMENTS_DIR, "*"):
             filesystem.replace(path, segments / path.name)
         filesystem.fsync_directory(segments)
         filesystem.fsync_directory(folder)
@@ -252,7 +252,7 @@ def install_if_accepted(folder: Path) -> None:
 def set_aside(folder: Path) -> None:
     """Leave the image's records to expire, because this machine has a log of its own."""
     image = folder / IMAGE_FOLDER
-    if not image.exists():
+    if not filesystem.exists(image):
         return
     # A failed `offer` may have left the marker, and a later boot must never replace a log that is in use.
     filesystem.remove(image / ACCEPTED_FILE, missing_ok=True)

@@ -193,7 +193,7 @@ class Node:
         options = self._options
         if options.image_folder is not None:
             return frozen.find_member_provisioning(self._folder, options.image_folder, options.provision)
-        joined = (self._folder / cluster_file.CLUSTER_FILE).exists()
+        joined = filesystem.exists(self._folder / cluster_file.CLUSTER_FILE)
         return find_provisioning(self._folder, options.provision, has_joined=joined)
 
     def _listen(self, stack: contextlib.AsyncExitStack) -> None:

@@ -104,7 +104,7 @@ async def rebuild_if_scheduled(
     and waits for its turn again.
     """
     folder = storage.path.parent
-    if not (folder / REBUILD_MARKER).exists():
+    if not filesystem.exists(folder / REBUILD_MARKER):
         return False
     filesystem.remove(folder / REBUILD_MARKER)
     try:
@@ -144,7 +144,7 @@ def _differences(stored: sqlite3.Connection, replayed: sqlite3.Connection) -> It
 
 
 def _begin_reading(path: Path) -> sqlite3.Connection:
-    if not path.exists():
+    if not filesystem.exists(path):
         raise _no_log_error(path.parent)
     db = database.connect_reader(path)
     db.execute("BEGIN")

@@ -92,7 +92,7 @@ def _open_log_tables(damaged: Path) -> Iterator[sqlite3.Connection]:
 
 def _copy_log(damaged: Path, storage: LogStorage) -> bool:
     """Copy and check the log in the open transaction. Return whether it is the only voter's whole log."""
-    if database.lost_transactions_marker(damaged).exists():
+    if filesystem.exists(database.lost_transactions_marker(damaged)):
         return False
     with _open_log_tables(damaged) as source:
         (boot,) = source.execute("SELECT coalesce(max(boot), 0) FROM node_boot").fetchone()

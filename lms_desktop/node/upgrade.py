@@ -39,6 +39,7 @@ from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.transport.cluster_file import load_cluster_info
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.school.machines.lifecycle import is_rules_version_unsupported
+from lms_desktop.system import filesystem
 
 STORES: Final[dict[str, Sequence[str]]] = {
     LEDGER_FILE: database.MIGRATIONS,
@@ -192,7 +193,7 @@ async def update_staged_repair(folder: Path, on_progress: Callable[[int], None])
     Installing it needs its tables, to tell which unsynced work to keep.
     """
     staging = folder / STAGING_FOLDER
-    if load_cluster_info(staging) and (staging / LEDGER_FILE).exists() and check_versions(staging):
+    if load_cluster_info(staging) and filesystem.exists(staging / LEDGER_FILE) and check_versions(staging):
         (await open_storage(staging, NO_SNAPSHOTS, on_progress)).close()
 
 
@@ -208,9 +209,9 @@ async def update_archives(folder: Path, on_progress: Callable[[int], None]) -> N
             cluster = load_cluster_info(folder)
             if cluster is None or not may_have_orphans(archive, cluster):
                 continue
-            if refused.exists() or not check_versions(archive):
+            if filesystem.exists(refused) or not check_versions(archive):
                 continue
-            if (archive / LEDGER_FILE).exists():
+            if filesystem.exists(archive / LEDGER_FILE):
                 (await open_storage(archive, NO_SNAPSHOTS, on_progress)).close()
             else:
                 for path in archive.rglob(outbox_db.FILE_NAME):

@@ -16,6 +16,7 @@ from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.sandbox.importer import ImportedTests, recognize_tests
 from lms_desktop.sandbox.process import MAX_PROGRAM_BYTES, ProgramFiles
+from lms_desktop.system import filesystem
 
 _Entry = tuple[str, Callable[[], IO[bytes]]]
 _READ_ERRORS = (OSError, EOFError, RuntimeError, ValueError, zipfile.BadZipFile, zlib.error)
@@ -40,7 +41,7 @@ def read_program(folder: Path) -> ProgramFiles:
     files = {}
     size = 0
     for name, path in _walk(folder):
-        if not path.is_symlink() and path.is_file():
+        if not path.is_symlink() and filesystem.may_be_file(path):
             data = files[name] = _read(path)
             check_program_size(size := size + len(data))
     return files

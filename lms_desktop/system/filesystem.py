@@ -5,6 +5,7 @@ functions retry for up to `RETRY_TIMEOUT_S`, then raise the OSError. On other pl
 """
 
 import errno
+import fnmatch
 import hashlib
 import os
 import shutil
@@ -30,6 +31,9 @@ LOCKED_ERRNOS = frozenset({errno.EACCES, errno.ENOTEMPTY})
 """Reported for a file that is open or pending deletion, and for a folder that contains one."""
 NO_DIRECTORY_FSYNC_ERRNOS = frozenset({errno.EACCES, errno.EPERM, errno.EBADF, errno.EINVAL, errno.ENOTSUP})
 """Windows cannot open a directory, and some network file systems cannot fsync one."""
+MISSING_ERRNOS = frozenset({errno.ENOENT, errno.ENOTDIR, errno.ELOOP})
+MISSING_WINERRORS = frozenset({21, 123, 1921})
+"""A drive without a medium, an invalid name and a loop of links."""
 SYNCFS_FILE_SYSTEMS = frozenset({"exfat", "ext3", "ext4", "vfat", "xfs"})
 """Local drivers. On FUSE, as with ntfs-3g, and on network shares, syncfs(2) may not reach the disk."""
 SERVICE_FOLDER_MODE = 0o777 if os.name == "nt" else 0o700
@@ -48,6 +52,58 @@ def file_sha256(path: Path) -> bytes:
     """Hash a file without reading it into memory. Raises OSError."""
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").digest()
+
+
+def exists(path: Path) -> bool:
+    """Like `Path.exists`, but raise OSError if the disk fails or this account may not look.
+
+    `Path.exists` returns False then, and its caller would overwrite the file or count it as empty.
+    """
+    return _find_mode(path) is not None
+
+
+def is_file(path: Path) -> bool:
+    """Like `Path.is_file`, but raises as `exists` does."""
+    return stat.S_ISREG(_find_mode(path) or 0)
+
+
+def is_dir(path: Path) -> bool:
+    """Like `Path.is_dir`, but raises as `exists` does."""
+    return stat.S_ISDIR(_find_mode(path) or 0)
+
+
+def may_be_file(path: Path) -> bool:
+    """Like `is_file`, but True if that fails, so that a list keeps the file and its reader reports why."""
+    try:
+        return is_file(path)
+    except OSError:
+        return True
+
+
+def list_matching(folder: Path, pattern: str) -> list[Path]:
+    """Like `Path.glob` for a single level, but raise OSError if the folder exists and cannot be listed."""
+    try:
+        names = os.listdir(folder)  # noqa: PTH208 - only the matches need a `Path`
+    except (OSError, ValueError) as error:
+        if not _means_missing(error):
+            raise
+        return []
+    return [folder / name for name in fnmatch.filter(names, pattern)]
+
+
+def _find_mode(path: Path) -> int | None:
+    try:
+        return path.stat().st_mode
+    except (OSError, ValueError) as error:
+        if not _means_missing(error):
+            raise
+        return None
+
+
+def _means_missing(error: OSError | ValueError) -> bool:
+    if not isinstance(error, OSError):  # No file can have this name.
+        return True
+    return error.errno in MISSING_ERRNOS or getattr(error, "winerror", None) in MISSING_WINERRORS
 
 
 def replace(path: Path, target: Path) -> None:

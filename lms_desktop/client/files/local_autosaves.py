@@ -331,7 +331,7 @@ class _AutosaveFiles:
         if autosave is None or self._read(target) not in (None, autosave):
             return False
         filesystem.write_atomically(target, self._key.encrypt(encode(autosave)))
-        if source.with_suffix(_SPARE_SUFFIX).exists():
+        if filesystem.exists(source.with_suffix(_SPARE_SUFFIX)):
             filesystem.replace(source.with_suffix(_SPARE_SUFFIX), target.with_suffix(_SPARE_SUFFIX))
         filesystem.remove(source, missing_ok=True)
         _held.pop(source, None)
@@ -341,7 +341,7 @@ class _AutosaveFiles:
         saved_at: dict[str, int] = {}
         for path in self._folder.glob("*.draft"):
             key_id = path.name.partition("-")[0]
-            if key_id != self._key.id and not path.with_suffix(_SPARE_SUFFIX).exists():
+            if key_id != self._key.id and not filesystem.exists(path.with_suffix(_SPARE_SUFFIX)):
                 saved_at.setdefault(key_id, 0)
                 with contextlib.suppress(OSError):
                     saved_at[key_id] = max(saved_at[key_id], path.stat().st_mtime_ns // 1_000_000)
@@ -349,7 +349,7 @@ class _AutosaveFiles:
 
     def find_earlier_keys(self) -> None:
         for marker in (self._folder / f"{key_id}.reported" for key_id in self.list_locked()):
-            if not marker.exists():
+            if not filesystem.exists(marker):
                 text = _("Text autosaved here before your passphrase was reset cannot be opened.")
                 hint = _(
                     "Submitted and synced work is not affected. If you know your old passphrase, choose "
@@ -373,7 +373,7 @@ class _AutosaveFiles:
     def _read(self, path: Path) -> _AutosaveFile | None:
         if path in _held:
             return decode(_AutosaveFile, self._key.decrypt(_held[path]), limit=MAX_AUTOSAVE_BYTES)
-        if not path.exists():
+        if not filesystem.exists(path):
             return None
         with contextlib.suppress(InvalidDataError):
             if path.stat().st_size <= MAX_AUTOSAVE_BYTES:

@@ -14,6 +14,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.school.paper.placements import MAX_PILE_PAGES
+from lms_desktop.system import filesystem
 from lms_desktop.text.words import natural_key
 from lms_desktop.wire import Record
 
@@ -138,4 +139,4 @@ def list_scan_files(paths: Sequence[Path]) -> list[Path]:
 
 def _is_own_file(file: Path, folder: Path) -> bool:
     is_hidden = any(part.startswith(".") for part in file.relative_to(folder).parts)
-    return file.is_file() and not is_hidden and file.name.lower() not in _SYSTEM_FILES
+    return filesystem.may_be_file(file) and not is_hidden and file.name.lower() not in _SYSTEM_FILES

@@ -167,7 +167,7 @@ def add_file(folder: Path, name: str, data: bytes) -> bool:
     """
     path = folder / name
     with _lock, disk_errors(path):
-        if path.exists():
+        if filesystem.exists(path):
             return filesystem.read(path) != data
         _record(folder, "original", _fingerprint(name, hashlib.sha256(data).digest()))
         replace_file(folder, name, data)
@@ -249,7 +249,7 @@ def _move_files(source: Path, target: Path) -> None:
     """
     documents = dict(_documents(source))
     generated = documents.keys() - _own_work(documents)
-    taken = {name for name in documents if (target / name).exists()}
+    taken = {name for name in documents if filesystem.exists(target / name)}
     different = {
         name for name in taken if _current_fingerprint(target, name) != _current_fingerprint(source, name)
     }
@@ -313,7 +313,8 @@ def accept_late_save(session: Session, file: EditedFile) -> None:
     path = folder / file.name
     with _lock, disk_errors(path):
         protect(session, folder)
-        if path.exists() and _current_fingerprint(folder, file.name) not in _recorded(folder, "original"):
+        is_taken = filesystem.exists(path)
+        if is_taken and _current_fingerprint(folder, file.name) not in _recorded(folder, "original"):
             filesystem.replace(path, _earlier_version_path(folder, file.name, file_sha256(path)))
         path.parent.mkdir(parents=True, exist_ok=True)
         filesystem.replace(file.path, path)
@@ -450,7 +451,7 @@ def recover(session: Session, former_keys: Sequence[EncryptionKey]) -> int:
             if not _recorded(folder, "folder-key"):  # Workspaces wait for `adopt_earlier_folders`.
                 _restore_vault(vault, folder, former_keys, problems)
         problems.raise_if_any()
-        return sum(not file.exists() for file in encrypted)
+        return sum(not filesystem.exists(file) for file in encrypted)
 
 
 @dataclass(slots=True)
@@ -496,11 +497,11 @@ def _take_back(owner: Path, folder: Path, key: EncryptionKey, problems: _Restore
 def _restore_vault(
     vault: Path, folder: Path, keys: Sequence[EncryptionKey], problems: _RestoreProblems
 ) -> None:
-    files = sorted(vault.glob("*.enc"), reverse=True)  # the latest save first
-    if not files or (vault / "signed-out").exists():
+    files = sorted(filesystem.list_matching(vault, "*.enc"), reverse=True)  # the latest save first
+    if not files or filesystem.exists(vault / "signed-out"):
         return
     folder.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-    is_new = not folder.exists()
+    is_new = not filesystem.exists(folder)
     _move_skeleton(vault / "skeleton", folder)
     original = _recorded(folder, "original")
     reported = _recorded(folder, "unreadable")
@@ -524,7 +525,7 @@ def _reopen(folder: Path) -> None:
     Files that were saved while they were signed out are first moved to the folder for late saves.
     """
     marker = _vault(folder) / "signed-out"
-    if marker.exists():
+    if filesystem.exists(marker):
         known = _recorded(folder, "signed-out") | _recorded(folder, "original")
         for name, path in list(_documents(folder)):
             if not is_lock_file(name) and _current_fingerprint(folder, name) not in known:
@@ -536,7 +537,7 @@ def _reopen(folder: Path) -> None:
 
 def _late_folder(folder: Path) -> Path:
     late = folder.with_name(PREFIX + folder.name.removeprefix(PREFIX) + _LATE_SUFFIX)
-    if not (_vault(late) / "owner").exists():
+    if not filesystem.exists(_vault(late) / "owner"):
         write_file(_vault(late) / "owner", filesystem.read(_vault(folder) / "owner"))
     return late
 
@@ -549,19 +550,19 @@ def _sweep_folder(
         filesystem.remove(leftover, missing_ok=True)
     if documents := dict(_documents(folder)):
         _FolderSweep(folder, documents, session, since, late).run(settle_s)
-    if folder.exists() and not any(_documents(folder)):
+    if filesystem.exists(folder) and not any(_documents(folder)):
         for lock_file in filter(open_files.is_lock_file, list(folder.rglob("*~*"))):
             with contextlib.suppress(OSError):
                 filesystem.remove(lock_file)
         _move_skeleton(folder, vault / "skeleton")
         filesystem.remove_empty_folder(folder.parent)
-        if not any(vault.glob("*.enc")):
+        if not any(filesystem.list_matching(vault, "*.enc")):
             filesystem.remove(vault / "original", missing_ok=True)
     marker = vault / "signed-out"
-    if not marker.exists() or (marker.stat().st_size and not folder.exists()):
-        write_file(marker, _FOLDER_REMAINS.encode() if folder.exists() else b"")
+    if not filesystem.exists(marker) or (marker.stat().st_size and not filesystem.exists(folder)):
+        write_file(marker, _FOLDER_REMAINS.encode() if filesystem.exists(folder) else b"")
     is_expired = time.time() - vault.stat().st_mtime > EMPTY_LIFETIME_S
-    if is_expired and not folder.exists() and not any(vault.glob("*.enc")):
+    if is_expired and not filesystem.exists(folder) and not any(filesystem.list_matching(vault, "*.enc")):
         filesystem.remove_folder(vault)
 
 
@@ -589,8 +590,8 @@ class _FolderSweep:
         self._in_use = open_files.being_edited(documents.values())
         self._original = _recorded(folder, "original")
         self._at_sign_out = _recorded(folder, "signed-out")
-        has_edits = any(self._vault.glob("*.enc"))
-        if not (self._vault / "signed-out").exists():
+        has_edits = any(filesystem.list_matching(self._vault, "*.enc"))
+        if not filesystem.exists(self._vault / "signed-out"):
             fingerprints = {_current_fingerprint(folder, name) for name in documents}
             has_edits |= not fingerprints <= self._original
             left_open = {_name_hash(name) for name, path in documents.items() if path in self._in_use}
@@ -598,7 +599,7 @@ class _FolderSweep:
             with contextlib.suppress(FileWriteError):  # On a full disk, still remove the unchanged files.
                 write_file(self._vault / "signed-out", "\n".join(self._at_sign_out).encode())
         # An edited page still needs its style sheet. A workspace's copy could be outdated by then.
-        self._keeps_siblings = has_edits and not (self._vault / "replicated").exists()
+        self._keeps_siblings = has_edits and not filesystem.exists(self._vault / "replicated")
 
     def run(self, settle_s: float) -> None:
         for name, path in self._documents.items():
@@ -621,7 +622,7 @@ class _FolderSweep:
             if self._keeps_siblings and not stays:  # The name sorts as older than any edit.
                 _encrypt(self._folder, name, before, self._vault / f"-{_name_hash(name)}.enc")
         elif fingerprint in self._at_sign_out:
-            if not (stays and (self._vault / f"{version}.enc").exists()):
+            if not (stays and filesystem.exists(self._vault / f"{version}.enc")):
                 _encrypt(self._folder, name, before, self._vault / f"{version}.enc")
         elif self._session is None and self._may_be_a_strangers(name):
             self._late.waiting.append(path)
@@ -686,9 +687,9 @@ def _move_skeleton(source: Path, target: Path) -> None:
     """
     with contextlib.suppress(OSError):
         if is_link(source):
-            if not target.exists():
+            if not filesystem.exists(target):
                 filesystem.replace(source, target)
-        elif source.is_dir():
+        elif filesystem.is_dir(source):
             target.mkdir(mode=0o700, exist_ok=True)
             for child in list(source.iterdir()):
                 _move_skeleton(child, target / child.name)
@@ -757,11 +758,11 @@ def _restore_file(encrypted: Path, folder: Path, keys: Sequence[EncryptionKey], 
         if "\0" in name or folder.resolve() not in path.resolve().parents:  # anyone can encrypt to the owner
             log.warning("a planted file name escapes %s", folder.name)
             return
-        redundant = path.exists() and (
+        redundant = filesystem.exists(path) and (
             filecmp.cmp(path, partial, shallow=False) or _fingerprint(name, file_sha256(partial)) in original
         )
         if not redundant:
-            if path.exists():
+            if filesystem.exists(path):
                 path = _earlier_version_path(folder, name, file_sha256(partial))
             path.parent.mkdir(parents=True, exist_ok=True)
             _copy_metadata(encrypted.stat(), partial)
@@ -839,7 +840,7 @@ def unique_path(path: Path) -> Path:
     """Return `path`, with a number added if it exists."""
     candidate = path
     number = 1
-    while candidate.exists():
+    while filesystem.exists(candidate):
         number += 1
         candidate = path.with_stem(f"{path.stem} ({number})")
     return candidate

@@ -146,11 +146,11 @@ class WorkspaceFolder:
         with working_copies.disk_errors(path):
             if not path.resolve().is_relative_to(self.path.resolve()):
                 raise FileWriteError(_("Links and shortcuts are not supported."), location=entry.name)
-            if path.is_dir() and any(path.iterdir()):
+            if filesystem.is_dir(path) and any(path.iterdir()):
                 filesystem.replace(path, working_copies.unique_path(path))
-            elif path.is_dir():
+            elif filesystem.is_dir(path):
                 filesystem.remove_folder(path)
-            elif path.exists() and (current := file_sha256(path)) not in (
+            elif filesystem.exists(path) and (current := file_sha256(path)) not in (
                 replaces,
                 entry.sha256,
             ):
@@ -165,7 +165,7 @@ class WorkspaceFolder:
         """Delete a file unless it has changed. Raises FileWriteError."""
         path = self.path / entry.name
         with working_copies.disk_errors(path):
-            if path.is_file() and file_sha256(path) == entry.sha256:
+            if filesystem.is_file(path) and file_sha256(path) == entry.sha256:
                 filesystem.remove(path)
 
     def make_folders(self, names: Collection[str]) -> None:

@@ -67,7 +67,7 @@ def _has_had_another_drive(data_dir: Path, school_dir: Path, others: list[_Known
         return True
     # If the list of IDs was lost, the drive is still recognised by the backups on it.
     plan = plans.load(data_dir)
-    return plan.completed is not None and Path(plan.folder) == folder and not school_dir.is_dir()
+    return plan.completed is not None and Path(plan.folder) == folder and not filesystem.is_dir(school_dir)
 
 
 def _check_replacement(data_dir: Path, folder: Path, *, is_accepted: bool) -> None:

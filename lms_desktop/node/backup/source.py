@@ -87,7 +87,7 @@ class LedgerSource:
         self.is_isolated = False
         self._blobs = BlobReader(data / "blobs")
         path = data / LEDGER_FILE
-        if not path.is_file():
+        if not filesystem.may_be_file(path):
             raise _no_school_error(data)
         try:
             self.key = SigningKey(

@@ -61,7 +61,7 @@ class WaitingSnapshot:
                 self.unreadable += 1
 
     def _read(self, path: Path) -> None:
-        if not path.exists():
+        if not filesystem.exists(path):
             return
         with closing(database.connect_reader(path)) as db:
             for raw, queued_ms in db.execute(_SELECT_WAITING, (self._index,)):

@@ -99,7 +99,7 @@ class ChunkFiles:
             self._create_chunk_folders()
             _create_folder(path.parent)
             with self._lock:
-                is_new = not path.exists()
+                is_new = not filesystem.exists(path)
                 filesystem.replace(temporary, path)
                 self._record(digest, len(data))
         except OSError:
@@ -230,7 +230,7 @@ def _file_size(path: Path) -> int | None:
 
 def _create_folder(folder: Path) -> None:
     """Durably create a folder and its parents."""
-    if not folder.is_dir():
+    if not filesystem.is_dir(folder):
         _create_folder(folder.parent)
         folder.mkdir(exist_ok=True)
         filesystem.fsync_directory(folder.parent)

@@ -39,7 +39,7 @@ class BlobReader:
         try:
             if self._db is None:
                 path = self.folder / DATABASE_FILE
-                if not path.exists():
+                if not filesystem.exists(path):
                     return None
                 self._db = connect_reader(path)
             is_created = self._db.execute("SELECT 1 FROM sqlite_master LIMIT 1").fetchall()

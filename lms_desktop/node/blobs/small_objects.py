@@ -15,6 +15,7 @@ from lms_desktop.node.errors import corruption_error
 from lms_desktop.node.storage.database import checkpoint_wal, is_corruption
 from lms_desktop.node.storage.migrations import migrate
 from lms_desktop.node.storage.salvage import finish_salvage, salvage
+from lms_desktop.system import filesystem
 
 DATABASE_FILE: Final = "small.db"
 MAX_SMALL_BYTES: Final = 64 * 1024
@@ -81,7 +82,7 @@ class SmallObjects:
 
     def has_quarantined_copy(self) -> bool:
         """Return whether a corrupt database, which may have further objects, is still in the folder."""
-        return any(self._path.parent.glob(f"{DATABASE_FILE}.damaged-*"))
+        return any(filesystem.list_matching(self._path.parent, f"{DATABASE_FILE}.damaged-*"))
 
     def read(self, digest: bytes) -> bytes | None:
         """Return an object's unverified data, or None if it is not stored."""

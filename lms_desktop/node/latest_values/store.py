@@ -33,6 +33,7 @@ from lms_desktop.protocol.latest_values import (
     ValuePage,
     ValueTimes,
 )
+from lms_desktop.system import filesystem
 from lms_desktop.trust.latest_value import QUARANTINE_PREFIX, LatestValue, ValueKey
 from lms_desktop.wire import WireError
 
@@ -167,7 +168,7 @@ def _select(db: sqlite3.Connection, clause: str = "", params: Sequence[object] =
 def read_snapshot(folder: Path, cluster_id: bytes) -> Iterator[TimedValue]:
     """Yield a data folder's values in one read-only transaction. Blocking. Raises `sqlite3.Error`."""
     path = store_path(folder, cluster_id)
-    if path.exists():
+    if filesystem.exists(path):
         with closing(connect_reader(path)) as db:
             yield from _select(db)
 
@@ -177,7 +178,7 @@ def count_unconfirmed(path: Path, *, with_unchecked: bool = True) -> int:
 
     A missing or corrupt store counts as empty. Other SQLite errors and `DataVersionError` propagate.
     """
-    if not path.exists():
+    if not filesystem.exists(path):
         return 0
     pieces: set[tuple[int, int]] = set()
     try:

@@ -50,7 +50,7 @@ def record_join(folder: Path, now_ms: int) -> None:
 
 def has_joined(folder: Path) -> bool:
     """Return whether the identity in the data directory is a guest's."""
-    return (folder / GUEST_FILE).exists()
+    return filesystem.exists(folder / GUEST_FILE)
 
 
 def read_join_time(folder: Path) -> int:

@@ -260,7 +260,7 @@ def find_provisioning(folder: Path, explicit_path: Path | None, *, has_joined: b
         NodeConfigError: The file is needed but cannot be read or parsed.
     """
     path = explicit_path or folder / PROVISIONING_FILE
-    if not path.exists() and (has_joined or explicit_path is None):
+    if not filesystem.exists(path) and (has_joined or explicit_path is None):
         return None
     try:
         return read_provisioning(path)

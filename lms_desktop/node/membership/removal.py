@@ -26,6 +26,7 @@ from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.peers import NotifyRemoved, RejectedConnection
 from lms_desktop.school.machines.machines import MachineUpdate
+from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope, decode_payload
 from lms_desktop.wire import decode
 
@@ -76,7 +77,7 @@ class RemovalMonitor:
 
     def _rejoin_if_provisioned(self) -> None:
         """Restart as a new machine if the data directory has a provisioning file for this cluster."""
-        if (self._folder / PROVISIONING_FILE).exists():
+        if filesystem.exists(self._folder / PROVISIONING_FILE):
             file = find_provisioning(self._folder, None, has_joined=True)
             if file is not None and file.cluster_id == self._cluster.cluster_id:
                 schedule_rejoin(self._folder)

@@ -46,7 +46,7 @@ def migrate_outbox(
         OSError, sqlite3.Error: The disk cannot be written.
     """
     path = folder / outbox_db.FILE_NAME
-    if not path.exists():
+    if not filesystem.exists(path):
         return
     try:
         db = outbox_db.connect(path)
@@ -55,7 +55,7 @@ def migrate_outbox(
             raise
         return
     with contextlib.closing(db):
-        if not (archive / outbox_db.FILE_NAME).exists():
+        if not filesystem.exists(archive / outbox_db.FILE_NAME):
             _copy_atomically(db, archive / outbox_db.FILE_NAME)
         db.execute("BEGIN IMMEDIATE")
         items = list(map(Item.from_row, db.execute(SELECT_ITEMS)))

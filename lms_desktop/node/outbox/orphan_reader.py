@@ -106,7 +106,7 @@ class _AbandonedHistory:
 
     def pending(self) -> Iterator[outbox_db.Item]:
         """Yield the outbox items without an outcome whose authors exist in both histories."""
-        if not (self.folder / outbox_db.FILE_NAME).exists():
+        if not filesystem.exists(self.folder / outbox_db.FILE_NAME):
             return
         with self.reading(), _connect(self.folder / outbox_db.FILE_NAME) as outbox:
             for row in outbox.execute(outbox_db.SELECT_ITEMS):
@@ -152,7 +152,7 @@ def _read_archives(
     on_damage: OnDamage,
 ) -> list[T]:
     results: list[T] = []
-    for folder in sorted(data_dir.glob("before-*")):
+    for folder in sorted(filesystem.list_matching(data_dir, "before-*")):
         with _reporting(on_damage, ArchiveDamage(folder.name, 0, 0)):
             if may_have_orphans(folder, cluster):
                 results.extend(_read_folder(data_dir, folder, read, on_damage))
@@ -190,7 +190,7 @@ def _read_folder(
     archived = folder / database.LEDGER_FILE
     for path in (archived, *database.list_quarantined(archived), data_dir / database.LEDGER_FILE):
         with _reporting(on_damage, ArchiveDamage(folder.name, 0, 0)):
-            if path.exists() and _has_entries(path):
+            if filesystem.exists(path) and _has_entries(path):
                 yield from _read_history(data_dir, folder, path, read, on_damage)
                 return
 

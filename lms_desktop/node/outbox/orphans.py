@@ -49,6 +49,7 @@ from lms_desktop.school.people.people import Role, get_person, list_signing_keys
 from lms_desktop.school.recovery.orphans import replacement_client_session, students_enrolled_by
 from lms_desktop.school.schema import Command, Trait, derive_record_id
 from lms_desktop.school.submissions.submissions import Submission
+from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.wire import MAX_ARRAY_ITEMS, InvalidDataError, decode
 
@@ -81,7 +82,8 @@ class OrphanTracker:
         self._amendments: defaultdict[int, list[int]] = defaultdict(list)  # record IDs by assignment
         self._abandoned = AbandonedWork(host.ledger)
         self._damage: tuple[local.ArchiveDamage, ...] = ()
-        self.loaded = me.cluster.epoch <= 1 and not any(me.folder.glob(f"{FROM_BACKUPS_FOLDER}*"))
+        from_backups = filesystem.list_matching(me.folder, f"{FROM_BACKUPS_FOLDER}*")
+        self.loaded = me.cluster.epoch <= 1 and not from_backups
         """Whether the local archives have been read. Until then, `pending_manifests` is incomplete."""
         self._caught_up = asyncio.Event()
         self._task: asyncio.Task[None] | None = None

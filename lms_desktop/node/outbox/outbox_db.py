@@ -11,6 +11,7 @@ from lms_desktop.node.storage.database import checkpoint_wal, is_corruption
 from lms_desktop.node.storage.migrations import check_version, connect_read_only, has_table, migrate
 from lms_desktop.protocol.local import ItemState, OutboxItem, UploadProgress
 from lms_desktop.school.tentative import can_be_tentative
+from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.wire import decode, encode
 
@@ -186,7 +187,7 @@ def count_unsynced(folder: Path) -> int:
     A missing or corrupt outbox counts as empty. Other SQLite errors and `DataVersionError` propagate.
     """
     path = folder / FILE_NAME
-    if not path.exists():
+    if not filesystem.exists(path):
         return 0
     try:
         with connect_read_only(path) as db:

@@ -135,7 +135,7 @@ def expire_copies(folder: Path, cluster: ClusterInfo, day: int, erasures: Erasur
     has_work = any(path in archives for path in due) and _archives_may_have_work(folder, cluster)
     for path in due:
         may_have_work = has_work if path in archives else not _has_only_log(path)
-        is_repairing = (folder / STAGING_FOLDER).exists()
+        is_repairing = filesystem.exists(folder / STAGING_FOLDER)
         if not is_repairing and not may_have_work:
             _delete(folder, path)
 
@@ -167,7 +167,7 @@ def _key_of(folder: Path, path: Path) -> str:
     """Identify a copy. Later repairs add to the folders of changes from backups, which restarts their age."""
     name = path.relative_to(folder).as_posix()
     outbox = path / outbox_db.FILE_NAME
-    if name.startswith(outbox_db.FROM_BACKUPS_FOLDER) and outbox.exists():
+    if name.startswith(outbox_db.FROM_BACKUPS_FOLDER) and filesystem.exists(outbox):
         return f"{name}@{outbox.stat().st_mtime_ns}"
     return name
 

@@ -63,7 +63,7 @@ def last_known_tables(folder: Path, host: RaftHost) -> Iterator[sqlite3.Connecti
     if not host.applied:
         archived = (archive / LEDGER_FILE for archive in archive_folders(folder))
         for path in (*list_quarantined(folder / LEDGER_FILE), *archived):
-            if path.exists() and not is_of_another_school(path.parent, host.ledger.cluster_id):
+            if filesystem.exists(path) and not is_of_another_school(path.parent, host.ledger.cluster_id):
                 with connect_read_only(path) as db:
                     yield db
                 return
@@ -177,7 +177,9 @@ def _read_log(path: Path, first: int) -> tuple[Entry, ...]:
     def entries() -> Iterator[Entry]:
         with suppress(sqlite3.Error, OSError):
             for row in (
-                _segment_rows(path, first) if path.is_dir() else readable_rows(path, "raft_log", first)
+                _segment_rows(path, first)
+                if filesystem.is_dir(path)
+                else readable_rows(path, "raft_log", first)
             ):
                 with suppress(msgspec.ValidationError):
                     yield msgspec.convert(row[: len(Entry.__struct_fields__)], Entry)

@@ -133,7 +133,7 @@ class SnapshotProducer:
         self._interval = host.timeouts.snapshot_interval_entries
         self._voters = VoterHistory(me, host)
         self._manifests = self._load_manifests()
-        self._has_stale_files = self._folder.exists()
+        self._has_stale_files = filesystem.exists(self._folder)
         self._waiting: _SnapshotJob | None = None
         self._running: _SnapshotJob | None = None
         self._task: asyncio.Task[None] | None = None

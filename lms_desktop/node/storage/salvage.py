@@ -50,7 +50,7 @@ def salvage(
 
 def finish_salvage(path: Path) -> None:
     """Move the copy that `salvage` made, if any, into place. Call this before opening the database."""
-    if _replacement_path(path).exists() and not path.exists():
+    if filesystem.exists(_replacement_path(path)) and not filesystem.exists(path):
         filesystem.replace(_replacement_path(path), path)
         filesystem.fsync_directory(path.parent)
 

@@ -63,7 +63,7 @@ class SegmentDirectory:
             return file.read(length)
 
     def create_temp(self, name: str) -> str:
-        if not self._folder.is_dir():
+        if not filesystem.is_dir(self._folder):
             self._folder.mkdir(mode=filesystem.SERVICE_FOLDER_MODE)
             filesystem.fsync_directory(self._folder.parent)
         temp_name = f"{name}{_TEMP_SUFFIX}{next(self._temp_ids)}"

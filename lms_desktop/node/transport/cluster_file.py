@@ -70,7 +70,7 @@ def load_cluster_info(folder: Path) -> ClusterInfo | None:
         OSError: The restored file cannot be written.
     """
     path = folder / CLUSTER_FILE
-    if not path.exists():
+    if not filesystem.exists(path):
         return None
     try:
         return _read(path)

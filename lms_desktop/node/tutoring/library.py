@@ -150,7 +150,8 @@ class CourseLibrary:
         """Extract the file at `offset` in the blob and return its path, or "" if it is unavailable."""
         assert row.files is not None
         path = self._files / f"{attachment.sha256.hex()}.{file_extension(attachment.name)}"
-        if path.exists() or (self._texts / f"{text_key(attachment.sha256, script).hex()}.json").exists():
+        text_path = self._texts / f"{text_key(attachment.sha256, script).hex()}.json"
+        if filesystem.exists(path) or filesystem.exists(text_path):
             return str(path)
         manifest = self._store.manifest(row.files.manifest)
         if manifest is None or self._store.missing_chunks(manifest):
@@ -211,7 +212,7 @@ def _discard_outdated_text(folder: Path) -> None:
     marker = folder / VERSION_FILE
     version = str(LAYOUT_VERSION).encode()
     try:
-        if not marker.exists() or read(marker) != version:
+        if not filesystem.exists(marker) or read(marker) != version:
             delete_index(folder)
             remove(folder / FILE, missing_ok=True)
             filesystem.write_atomically(marker, version, 0o600)

@@ -76,7 +76,7 @@ class ModelSync:
         The worker must restart when this changes.
         """
         name = self.active
-        holds_conversations = (self._models / CONVERSATIONS_FILE).exists()
+        holds_conversations = filesystem.exists(self._models / CONVERSATIONS_FILE)
         try:
             return (
                 name,
@@ -153,7 +153,7 @@ class ModelSync:
         self.status_message = translatable("The language model is being copied from another GPU host.")
         for file in model.files:
             path = folder / file.name
-            while (offset := path.stat().st_size if path.exists() else 0) < file.size:
+            while (offset := path.stat().st_size if filesystem.exists(path) else 0) < file.size:
                 chunk = await self._transport.request(host, ReadModel(file.name, offset), REQUEST_TIMEOUT_S)
                 if not 0 < len(chunk) <= file.size - offset:
                     raise OSError(f"{file.name} has an unexpected size")
