@@ -131,6 +131,15 @@ def test_each_output_format_becomes_plain_text(tmp_path: Path) -> None:
     assert blocks == ["top\nline", "red\ufffd\ufffd", "x < <stdio.h>\ny", "**md**", "<b>text</b>"]
 
 
+@pytest.mark.parametrize(
+    "output", ["Expected i<n, got i<=n\nLine 2 failed", "a <!-- b", "a </ b", "a <? b", "<![CDATA[x]]> b"]
+)
+def test_html_output_keeps_text_that_only_starts_like_markup(tmp_path: Path, output: str) -> None:
+    results = read(tmp_path, {"output": f"<b>Test</b> {output}", "output_format": "html", "score": 1})
+    (block,) = render(write_feedback(results, NOW)).iter("pre")
+    assert block.text_content().strip() == f"Test {output}"
+
+
 @given(st.lists(st.sampled_from(MARKUP), max_size=8).map("".join))
 @example("<1@example.com>")
 @example("```\n[a](http://example.com)")

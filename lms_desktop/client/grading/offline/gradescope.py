@@ -13,6 +13,7 @@ import unicodedata
 from collections.abc import Collection, Iterator
 from decimal import Decimal
 from enum import StrEnum
+from html import unescape
 from html.parser import HTMLParser
 from pathlib import Path
 from typing import NamedTuple
@@ -281,10 +282,7 @@ def _plain(text: str, text_format: str | None) -> str:
     """Return a string without its markup. Markdown is readable as it is."""
     text = _shorten(text, 2 * MAX_TEXT_LENGTH)
     if text_format in ("html", "simple_format"):
-        reader = _TagRemover()
-        reader.feed(text)
-        reader.close()
-        text = "".join(reader.parts)
+        text = "".join(_TagRemover(text).parts)
     # Compilers and test runners print colours even where the grader declares plain text.
     return _printable(_ANSI_SEQUENCE.sub("", text)).strip("\n").rstrip()
 
@@ -303,9 +301,12 @@ def _printable(text: str) -> str:
 class _TagRemover(HTMLParser):
     """Collects the text of HTML. What only resembles a tag, such as `<stdio.h>`, is text too."""
 
-    def __init__(self) -> None:
+    def __init__(self, html: str) -> None:
         super().__init__()
         self.parts: list[str] = []
+        self.feed(html.replace("<![", "&lt;!["))
+        # The rest is markup that never ends, as in "i<n". Like a browser, `close` would discard it.
+        self.handle_data(unescape(self.rawdata))
 
     def handle_data(self, data: str) -> None:
         if self.cdata_elem not in ("script", "style"):
@@ -322,8 +323,3 @@ class _TagRemover(HTMLParser):
             self.parts.append("\t")
         elif tag in block_tags:
             self.parts.append("\n")
-
-    def parse_marked_section(self, i: int, report: int = 1) -> int:
-        """Keep `<![` as text. Older Pythons raise AssertionError unless a known keyword follows it."""
-        self.parts.append("<![")
-        return i + len("<![")
