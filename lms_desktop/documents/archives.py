@@ -4,6 +4,7 @@ import contextlib
 import re
 import unicodedata
 import zipfile
+import zlib
 from fnmatch import translate
 from pathlib import Path
 
@@ -25,6 +26,23 @@ _OS_METADATA_GLOBS = (
     "*:Zone.Identifier"
 )
 _OS_METADATA = re.compile("|".join(map(translate, _OS_METADATA_GLOBS.split())), re.IGNORECASE)
+
+
+def _list_decompression_errors() -> tuple[type[Exception], ...]:
+    errors: list[type[Exception]] = [zlib.error]
+    with contextlib.suppress(ImportError):  # Python can be built without either module.
+        from lzma import LZMAError
+
+        errors.append(LZMAError)
+    with contextlib.suppress(ImportError):
+        from compression.zstd import ZstdError
+
+        errors.append(ZstdError)
+    return tuple(errors)
+
+
+DECOMPRESSION_ERRORS = _list_decompression_errors()
+"""What `zipfile` and `tarfile` pass on from damaged data. bzip2 raises OSError."""
 
 
 def central_directory_size(path: Path) -> tuple[int, int]:

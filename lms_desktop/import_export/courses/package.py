@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import IO, Final
 from unicodedata import normalize
 
-from lms_desktop.documents.archives import is_file_entry, is_os_metadata, zip_entry_name
+from lms_desktop.documents.archives import DECOMPRESSION_ERRORS, is_file_entry, is_os_metadata, zip_entry_name
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.import_export.courses.formats import find_formats, refuse_known_file
 from lms_desktop.import_export.courses.model import CourseFileError
@@ -37,7 +37,7 @@ ARCHIVE_ERRORS: Final = (
     zipfile.BadZipFile,
     tarfile.TarError,
     gzip.BadGzipFile,
-    zlib.error,
+    *DECOMPRESSION_ERRORS,
     struct.error,
     EOFError,
     RuntimeError,
