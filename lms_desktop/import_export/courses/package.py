@@ -33,7 +33,7 @@ _DISK_RESERVE: Final = 500_000_000
 _BLOCK: Final = 1 << 20
 _LOCAL_HEADER: Final = struct.Struct("<4s2xHH8xI4xHH")  # PKWARE APPNOTE 4.3.7
 _HAS_DESCRIPTOR: Final = 8
-ARCHIVE_ERRORS: Final = (
+ARCHIVE_ERRORS: Final[tuple[type[Exception], ...]] = (
     zipfile.BadZipFile,
     tarfile.TarError,
     gzip.BadGzipFile,

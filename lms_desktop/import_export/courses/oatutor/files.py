@@ -31,6 +31,7 @@ SKILLS_FILE: Final = "skillModel.json"
 POOL: Final = "content-pool"
 MAX_FILE_BYTES: Final = 20_000_000
 
+_READ_ERRORS: Final[tuple[type[Exception], ...]] = (OSError, *ARCHIVE_ERRORS)
 _STEP_FILE: Final = re.compile(rf"(?:\A|/){POOL}/[^/]+/steps/")
 _Schema = TypeVar("_Schema")
 _Text = Annotated[str, Meta(max_length=20_000)]
@@ -147,7 +148,7 @@ class OATutorFiles:
                 else location.open(self._root + name)
             ) as file:
                 data = file.read(MAX_FILE_BYTES + 1)
-        except (OSError, *ARCHIVE_ERRORS) as error:
+        except _READ_ERRORS as error:
             raise CourseFileError(_("The file cannot be read."), location=name) from error
         if len(data) > MAX_FILE_BYTES:
             raise CourseFileError(_("The file is too large."), location=name)
@@ -175,7 +176,7 @@ def is_oatutor_archive(path: Path) -> bool:
     try:
         with zipfile.ZipFile(path) as archive:
             return has_problems(archive.namelist())
-    except (OSError, *ARCHIVE_ERRORS):
+    except _READ_ERRORS:
         return False
 
 
