@@ -19,7 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 from types import ModuleType
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 import numpy as np
 import safetensors
@@ -34,7 +34,6 @@ from lms_desktop.tutor.retrieval import model_cache
 
 FloatArray = NDArray[np.float32]
 Initializers = Mapping[str, NDArray[Any]]
-_Input = TypeVar("_Input")
 
 WEIGHTS_FILE: Final = "model.safetensors"
 BACKEND_VARIABLE: Final = "LMS_DESKTOP_ENCODER"
@@ -160,7 +159,7 @@ def load_initializers(folder: Path, *unused: str) -> dict[str, NDArray[Any]]:
     return to_initializers((name, load_tensor(folder, name)) for name in names)
 
 
-def run_each[Input](function: Callable[[_Input], Any], inputs: Iterable[_Input]) -> FloatArray:
+def run_each[Input](function: Callable[[Input], Any], inputs: Iterable[Input]) -> FloatArray:
     """Run a model on each input, in parallel, and stack the outputs.
 
     Inputs are not batched, because dynamic quantization would make an output depend on the rest of its batch.
