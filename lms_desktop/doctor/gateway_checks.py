@@ -9,6 +9,7 @@ from http import HTTPStatus
 from typing import Any
 
 import aiohttp
+import httpx2
 from aiohttp.connector import Connection
 
 from lms_desktop.client.connection.link import Link
@@ -71,9 +72,13 @@ async def probe_page(url: str, gateway_url: str) -> Finding:
 
 async def _run_probe(url: str, probe: Callable[[aiohttp.ClientSession], Awaitable[Finding]]) -> Finding:
     try:
+        # aiohttp's default looks for root certificates only in the folder that OpenSSL was built with.
+        connector = aiohttp.TCPConnector(ssl=httpx2.create_ssl_context())
         async with (
             asyncio.timeout(TIMEOUT_S),
-            aiohttp.ClientSession(trust_env=True, response_class=_ResponseWithCertificate) as http,
+            aiohttp.ClientSession(
+                connector=connector, trust_env=True, response_class=_ResponseWithCertificate
+            ) as http,
         ):
             return await probe(http)
     except aiohttp.ClientSSLError:

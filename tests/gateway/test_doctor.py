@@ -4,6 +4,7 @@ import asyncio
 import os
 import ssl
 import subprocess
+import sys
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -64,6 +65,25 @@ async def test_the_page_address_and_its_certificate_are_checked(
         report = await asyncio.to_thread(doctor)
     assert expected in report
     assert "No computer has reported a backup" in report
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems have a certificate store")
+@async_test
+async def test_the_systems_certificates_are_trusted_although_openssl_was_built_elsewhere(
+    tmp_path, monkeypatch
+):
+    certificate = tmp_path / "ca-certificates.crt"
+    elsewhere = ssl.DefaultVerifyPaths(None, None, "", "/built/here/cert.pem", "", "/built/here/certs")
+    monkeypatch.setattr(ssl, "get_default_verify_paths", lambda: elsewhere)
+    monkeypatch.setattr("httpcore2._ssl.CA_FILE_CANDIDATES", [str(certificate)])
+    monkeypatch.delenv("SSL_CERT_FILE", raising=False)
+    monkeypatch.delenv("SSL_CERT_DIR", raising=False)
+    monkeypatch.setenv("no_proxy", "*")
+    server = RawTestServer(exported_page)
+    await server.start_server(ssl=write_certificate(certificate, timedelta(days=30)))
+    async with server:
+        finding = await probe_page(f"https://localhost:{server.port}", GATEWAY)
+    assert "web page is served at" in finding.what
 
 
 @async_test
