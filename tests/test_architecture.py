@@ -192,7 +192,9 @@ def test_renames_and_deletes_go_through_the_filesystem_module() -> None:
 KEEPERS_OF_WORK = (
     "node/",
     "backup/",
+    "cli/autograde.py",
     "client/files/local_autosaves.py",
+    "client/grading/offline/grader_import.py",
     "client/submissions/working_copies.py",
     "client/workspaces/folder.py",
 )

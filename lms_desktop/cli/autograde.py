@@ -33,6 +33,7 @@ from lms_desktop.sandbox.image import prepare_image
 from lms_desktop.sandbox.importer import ImportedTests
 from lms_desktop.sandbox.layout import absent_modules, find_script, referenced_paths
 from lms_desktop.sandbox.process import ProgramFiles, Sandbox
+from lms_desktop.system import filesystem
 
 
 def main(arguments: list[str]) -> int:
@@ -216,7 +217,7 @@ def _import_tests(path: Path, script: str) -> ImportedTests:
 
 
 def _find_submissions(parent: Path) -> list[Path]:
-    folders = [path for path in _entries(parent) if path.is_dir()]
+    folders = [path for path in _entries(parent) if filesystem.is_dir(path)]
     if not folders:
         hint = _("Put each student's files in a folder of their own.")
         raise ProgramFilesError(_("There are no submissions."), location=str(parent), hint=hint)

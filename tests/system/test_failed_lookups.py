@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from lms_desktop.cli import autograde
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.client.files.local_autosaves import LocalAutosaveStore, SavedText
 from lms_desktop.client.paper.import_job import list_scan_files
@@ -132,3 +133,10 @@ def test_file_is_not_left_out_of_a_program_that_is_graded(tmp_path: Path) -> Non
     (tmp_path / "main.py").write_bytes(b"print(1)")
     with failing_lookups(tmp_path / "main.py"), pytest.raises(ProgramFilesError, match="cannot be read"):
         read_program(tmp_path)
+
+
+def test_student_is_not_left_out_of_autograding(tmp_path):
+    for student in ("mia", "yusuf"):
+        (tmp_path / student).mkdir()
+    with failing_lookups(tmp_path / "mia"), pytest.raises(OSError, match="mia"):
+        autograde._find_submissions(tmp_path)

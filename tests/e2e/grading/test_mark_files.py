@@ -16,6 +16,7 @@ from lms_desktop.client.grading.rubrics.rubric_text import import_rubric
 from lms_desktop.client.people.roster.files import read_tables
 from tests.support.async_tests import async_test
 from tests.support.grades.graders import submit_source, write_results
+from tests.support.machines.failing_disk import failing_lookups
 
 MARKS = [["username", "points", "feedback"], ["mia", 7.5, "Très bien, merci"], ["yusuf", 12.25, "Unités"]]
 RUBRIC = [["criterion", "item", "points"], ["Clarté", "Très clair, précis", 7.5], ["Clarté", "Faible", 2.25]]
@@ -192,3 +193,13 @@ async def test_a_bonus_or_penalty_is_limited_to_the_range_with_a_note(classroom,
         )
         assert (line.grade.points, line.is_released, line.has_problem) == (expected, True, False)
         assert f"add up to {score + extra}," in line.note
+
+
+@async_test
+async def test_a_student_whose_results_cannot_be_looked_up_is_not_left_out(classroom, tmp_path):
+    await submit_source(classroom.students[0], classroom.assignment, "main.c", "int main;")
+    write_results(tmp_path, "mia", 1, {"tests": [{"score": 20, "max_score": 20}]})
+    with failing_lookups(tmp_path / "mia"), pytest.raises(InvalidInputError, match="cannot be read"):
+        await plan_scores(
+            classroom.instructor, assignment=classroom.assignment, path=tmp_path, options=ScoreOptions()
+        )

@@ -56,6 +56,7 @@ from lms_desktop.client.tables.sheet import HEADING_SEPARATOR, Sheet, join_cells
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import NO_DUE_DATE, has_passed
 from lms_desktop.school.grading.grades import list_imported_grades
+from lms_desktop.system import filesystem
 
 _SHEET_COLUMNS = ("username", "version", "points", "feedback", POSSIBLE_ROLE)
 _MAX_BONUS_FACTOR = 1.25
@@ -184,13 +185,18 @@ class _ScoreReader:
     now: int
 
     def read_folder(self, folder: Path) -> list[ScoreLine]:
-        if (folder / INDEX_FILE).exists():  # A student could submit a results.json of their own.
+        try:
+            is_download = filesystem.exists(folder / INDEX_FILE)
+            student_folders = [path for path in sorted(folder.iterdir()) if filesystem.is_dir(path)]
+        except OSError as error:
+            raise InvalidInputError(_("The file cannot be read."), hint=str(error)) from error
+        if is_download:  # A student could submit a results.json of their own.
             raise InvalidInputError(
                 _("This folder contains the students' own files."),
                 location=str(folder),
                 hint=_("Write the results to another folder."),
             )
-        return [self._read_student(path) for path in sorted(folder.iterdir()) if path.is_dir()]
+        return [self._read_student(path) for path in student_folders]
 
     def _read_student(self, folder: Path) -> ScoreLine:
         number = None
