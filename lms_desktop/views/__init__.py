@@ -18,7 +18,7 @@ import builtins
 def load_qt() -> None:
     """Import Qt without letting PySide replace `builtins.__import__`.
 
-    PySide 6.11 installs a hook that scans the source of every later import for `__feature__`, which this app
+    PySide installs a hook that scans the source of every later import for `__feature__`, which this app
     does not use. A frozen build has no source, and searching for it is slow on Windows. See
     findings/pyside_import_reads_sources.sh.
     """

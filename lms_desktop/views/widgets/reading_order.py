@@ -7,9 +7,8 @@ are its accessible description.
 Qt's own tab order is the order in which widgets were created, so this module walks the layouts at each key
 press instead.
 
-Do not call `focusProxy()`, `nextInFocusChain()` or `QLayout.itemAt()` here. Shiboken records the result as a
-child of the object that returned it, and the garbage collector may then free part of the window
-(findings/pyside_focus_chain_changes_owner.sh).
+Do not call `QLayout.itemAt()` here. Shiboken records the result as a child of the layout, and the garbage
+collector may then free part of the window.
 """
 
 import re
