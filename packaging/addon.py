@@ -35,10 +35,10 @@ GPU_EXCLUDED_FILES = (
     "*/nvshmem_bootstrap_*", "*/nvshmem_transport_*", "*/libcufile_rdma.*",
 )  # fmt: skip
 STANDARD_LIBRARY_EXCLUDED = (
-    "__pycache__", "config-*", "dist-packages", "ensurepip", "idlelib", "lib2to3", "site-packages",
+    "__pycache__", "config-*", "dist-packages", "ensurepip", "idlelib", "site-packages",
     "sitecustomize.py", "test", "tkinter", "turtledemo", "EXTERNALLY-MANAGED", "lib-dynload",
     # Extension modules that would need further system libraries
-    "_crypt.*", "_curses*", "_dbm.*", "_gdbm.*", "_tkinter.*", "nis.*", "readline.*",
+    "_curses*", "_dbm.*", "_gdbm.*", "_tkinter.*", "readline.*",
 )  # fmt: skip
 COMPILE_OPTIONS = ("-m", "compileall", "-qq", "-j0", "--invalidation-mode", "unchecked-hash")
 """The frozen program cannot cache bytecode, and installers do not keep the times that validate it."""
@@ -50,7 +50,7 @@ using them you accept NVIDIA's terms: see the folder `licences` and https://docs
 
 
 def gpu_folder(cache_tag: str) -> str:
-    """Return the GPU add-on's folder name for a Python such as "cpython-313"."""
+    """Return the GPU add-on's folder name for a Python such as "cpython-314"."""
     return f"gpu-{__version__}-{cache_tag}"
 
 

@@ -7,8 +7,9 @@
     python packaging/build.py gpu --windows --wheels SOURCE    build/lms-desktop-gpu_VERSION.zip
     python packaging/build.py release                build/release/, with all but the GPU add-on
 
-Requires Python 3.11 to 3.13 with a shared libpython. If a build tool is missing, the project's `.venv` is set
-up first. The frozen app is rebuilt only if its sources have changed. Exits with 2 on failure.
+Like `bootstrap.py`, it switches to the project's Python, which needs a shared libpython here. If a build tool
+is missing, `.venv` is set up first. The frozen app is rebuilt only if its sources have changed. Exits with 2
+on failure.
 """
 
 from __future__ import annotations
@@ -94,6 +95,10 @@ def build_frozen() -> Path:
     command = [sys.executable, "-m", "PyInstaller", "--noconfirm", "--log-level", "ERROR"]
     command += ["--distpath", str(BUNDLE.parent), "--workpath", str(WORK), str(SPEC)]
     environment = {**os.environ, "PYTHONHASHSEED": "0", "SOURCE_DATE_EPOCH": str(source_date())}
+    if sys.platform.startswith("linux"):
+        # The bundle holds one library of each name. Qt accepts the OpenSSL or Expat that comes with a Python
+        # from conda, but that Python cannot use the system's older ones.
+        environment["LD_LIBRARY_PATH"] = str(Path(sys.base_prefix, "lib"))
     print(f"Building {BUNDLE}; this takes a few minutes.", flush=True)
     if subprocess.run(command, cwd=ROOT, env=environment).returncode:
         raise SetupError("PyInstaller failed. See its output above.")

@@ -28,7 +28,6 @@ SANDBOX_BUILD_DEPENDENCIES = frozenset({"componentize-py", "pytest"})
 STANDARD_LIBRARY_UNUSED = (
     "curses",
     "idlelib",
-    "lib2to3",
     "multiprocessing",
     "pydoc_data",
     "readline",
@@ -82,7 +81,6 @@ SYSTEM_LIBRARIES = (
     "libGL.so*", "libGLX.so*", "libGLdispatch.so*", "libEGL.so*", "libOpenGL.so*", "libdrm.so*", "libgbm.so*",
     "libX11.so*", "libX11-xcb.so*", "libxcb.so*", "libwayland-*.so*",
     "libfontconfig.so*", "libfreetype.so*", "libdbus-1.so*", "libcups.so*", "libpulse*.so*",
-    "libexpat.so*",  # Fontconfig needs it too, and Debian 12's copy does not load on Ubuntu 22.04.
 )  # fmt: skip
 
 

@@ -7,7 +7,6 @@ imports in a running app after an upgrade has replaced the file.
 import mmap
 import os
 import sys
-from contextlib import suppress
 from functools import cache
 
 import pyimod01_archive  # type: ignore[import-not-found]  # PyInstaller's archive reader
@@ -43,9 +42,8 @@ def open_movable(path: str, flags: int) -> int:
         import msvcrt
 
         sharing = 0x1 | 0x4  # FILE_SHARE_READ and FILE_SHARE_DELETE
-        with suppress(OSError):  # Before Python 3.13, this call may fail for a path that is not ASCII.
-            handle = _winapi.CreateFile(path, _winapi.GENERIC_READ, sharing, 0, _winapi.OPEN_EXISTING, 0, 0)
-            return msvcrt.open_osfhandle(handle, flags)
+        handle = _winapi.CreateFile(path, _winapi.GENERIC_READ, sharing, 0, _winapi.OPEN_EXISTING, 0, 0)
+        return msvcrt.open_osfhandle(handle, flags)
     return os.open(path, flags)
 
 

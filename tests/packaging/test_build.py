@@ -1,13 +1,16 @@
-"""What `build.py` says when it cannot build."""
+"""What `build.py` says when it cannot build, and the wheels that it builds from."""
 
 import subprocess
 import sys
 from pathlib import Path
 
+import bootstrap
 import build
+import contents
 import mathjax
 import pytest
 import strings
+import windows
 
 from lms_desktop.tutor.retrieval import bert, reranker
 
@@ -33,3 +36,17 @@ def test_missing_models_are_reported_with_the_command_that_downloads_them(
 
     assert build.main([command]) == 2
     assert f"{sys.executable} -m lms_desktop tutor get minilm" in capsys.readouterr().err
+
+
+def test_a_python_for_windows_of_another_version_is_refused(tmp_path):
+    (tmp_path / "python313.dll").touch()
+    with pytest.raises(bootstrap.SetupError, match=f"must name Python {bootstrap.PYTHON}"):
+        windows.prepare(tmp_path)
+
+
+def test_the_windows_installer_has_the_versions_that_are_tested():
+    """If this fails, run `packaging/build.py windows --lock`."""
+    versions = bootstrap.pinned_versions()
+    needed = {f"{name}=={versions[name]}" for name in contents.requirements(windows.MARKERS, windows.TOOLS)}
+    lines = windows.WHEELS.read_text("utf-8").splitlines()
+    assert {line.split()[0] for line in lines if not line.startswith("#")} == needed

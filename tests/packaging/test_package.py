@@ -264,6 +264,15 @@ def test_bundle_needs_no_newer_glibc_than_the_wheels(bundle: Path) -> None:
     assert newest_glibc(bundle) == WHEELS_GLIBC
 
 
+def test_the_standard_library_finds_every_function_in_the_bundled_libraries(bundle: Path) -> None:
+    """A Python from conda or uv can need a newer OpenSSL or Expat than the build host has."""
+    modules = list(bundle.rglob("lib-dynload/*.so"))
+    environment = {**os.environ, "LD_LIBRARY_PATH": str(bundle / "_internal")}
+    report = subprocess.run(["ldd", "-r", *modules], env=environment, capture_output=True, text=True)
+    problems = re.findall(r"undefined symbol: (?!_?Py).*|.*not found.*", report.stdout + report.stderr)
+    assert problems == []
+
+
 def test_bundle_exports_the_web_page(bundle: Path, tmp_path: Path) -> None:
     subprocess.run(
         [bundle / "lms-desktop", "gateway", "--export-site", tmp_path, "homework.example"], check=True
