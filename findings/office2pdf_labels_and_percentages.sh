@@ -6,9 +6,9 @@
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
-python3 -m venv "$folder/venv"
+python3.14 -m venv "$folder/venv"
 "$folder/venv/bin/pip" install -q --disable-pip-version-check \
-    office2pdf-python==0.4.0 openpyxl==3.1.5 pypdfium2==5.15.2 python-docx==1.2.0
+    office2pdf-python==0.4.0 openpyxl==3.1.5 pypdfium2==5.16.1 python-docx==1.2.0
 
 seen=$("$folder/venv/bin/python" - <<'PYTHON'
 import io

@@ -7,8 +7,8 @@
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
-python3 -m venv "$folder/venv"
-"$folder/venv/bin/pip" install -q --disable-pip-version-check --no-deps --no-compile onnxruntime==1.32.0 numpy==2.4.6
+python3.14 -m venv "$folder/venv"
+"$folder/venv/bin/pip" install -q --disable-pip-version-check --no-deps --no-compile onnxruntime==1.32.0 numpy==2.6.0
 
 run() {
     home=$(mktemp -d -p "$folder")

@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
 # PDFium renders an ink annotation that has no appearance stream, but flattening erases it and reports success.
 #
-# pypdfium2 5.15.2 (PDFium 159.0.8149.0). Evince, Okular and others omit the appearance stream (/AP) of ink,
+# pypdfium2 5.16.1. Evince, Okular and others omit the appearance stream (/AP) of ink,
 # highlight, box and note annotations, because a viewer can generate it. FPDF_RenderPageBitmap does. FPDFPage_Flatten
 # removes the annotation and returns FLATTEN_SUCCESS, so flattening a worksheet loses what was written on it. A form
 # environment generates the streams on page load (FORM_OnAfterLoadPage), after which flattening keeps them.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
-python3 -m venv "$folder/venv"
-"$folder/venv/bin/pip" install -q --disable-pip-version-check pypdfium2==5.15.2 pypdf==7.1.0 pillow
+python3.14 -m venv "$folder/venv"
+"$folder/venv/bin/pip" install -q --disable-pip-version-check pypdfium2==5.16.1 pypdf==7.5.0 pillow
 
 cat >"$folder/flatten.py" <<'PYTHON'
 import io

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # scanimage labels the JPEG in a greyscale PDF as DeviceRGB, and PDFium draws a white page without an error.
 #
-# sane-utils 1.2.1 (Debian 12), pypdfium2 5.15.2. The scan looks like a blank sheet, although the JPEG is intact. Extract
+# sane-utils 1.2.1 (Debian 12), pypdfium2 5.16.1. The scan looks like a blank sheet, although the JPEG is intact. Extract
 # the image's stream, and decode it with a JPEG library.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 cd "$folder"
-python3 -m venv venv
-venv/bin/pip install -q --disable-pip-version-check pypdfium2==5.15.2 pillow==13.0.0
+python3.14 -m venv venv
+venv/bin/pip install -q --disable-pip-version-check pypdfium2==5.16.1 pillow==13.1.0
 mapfile -t missing < <(apt-get -s install --no-install-recommends sane-utils | awk '/^Inst/ {print $2}')
 apt-get download -qq sane-utils libsane1 "${missing[@]}" 2>/dev/null
 for package in ./*.deb; do dpkg-deb -x "$package" .; done

@@ -3,13 +3,13 @@
 #
 # PyInstaller 6.22.3 runs its PySide6 runtime hook before the first line of any program that mentions PySide6. The
 # hook imports QtCore to set the plugin path, so a service, a worker or `--version` pays for Qt too: here 15 MB and 80
-# of 130 ms. PySide6 6.11.3 finds its plugins without the hook, so the spec file can remove "pyi_rth_pyside6" from
+# of 130 ms. PySide6 6.12.1 finds its plugins without the hook, so the spec file can remove "pyi_rth_pyside6" from
 # `analysis.scripts`.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
-python3 -m venv "$folder/venv"
-"$folder/venv/bin/pip" install -q --disable-pip-version-check PySide6-Essentials==6.11.3 pyinstaller==6.22.3
+python3.14 -m venv "$folder/venv"
+"$folder/venv/bin/pip" install -q --disable-pip-version-check PySide6-Essentials==6.12.1 pyinstaller==6.22.3
 
 cat >"$folder/program.py" <<'PYTHON'
 import sys

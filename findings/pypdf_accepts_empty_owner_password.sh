@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
 # With only a user password, pikepdf writes a PDF that readers disagree about.
 #
-# pikepdf 10.18.4, pypdf 7.1.0, pypdfium2 5.15.2. `Encryption(user="secret")` leaves the owner password empty, and the
+# pikepdf 10.18.4, pypdf 7.5.0, pypdfium2 5.16.1. `Encryption(user="secret")` leaves the owner password empty, and the
 # empty string is a valid password (ISO 32000-2, 7.6.4). pikepdf, pypdf and poppler open the file without asking;
 # PDFium asks. A program that validates with one library and renders with another accepts a file that it cannot show.
 # With the older R=4, an empty owner password defaults to the user password. Always set both.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
-python3 -m venv "$folder/venv"
-"$folder/venv/bin/pip" install -q --disable-pip-version-check pikepdf==10.18.4 pypdf==7.1.0 cryptography pypdfium2==5.15.2
+python3.14 -m venv "$folder/venv"
+"$folder/venv/bin/pip" install -q --disable-pip-version-check pikepdf==10.18.4 pypdf==7.5.0 cryptography pypdfium2==5.16.1
 
 cat >"$folder/protect.py" <<'PYTHON'
 import io

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # After PySide6 is imported, Python reads the source of every module imported later.
 #
-# PySide6 6.11.3 replaces `builtins.__import__` when QtCore loads. The replacement searches the source of each new
+# PySide6 6.12.1 replaces `builtins.__import__` when QtCore loads. The replacement searches the source of each new
 # module for "PySide6", to support `from __feature__ import ...`. Imports become slower, and a frozen program searches
 # for source files that do not exist. A program that does not use `__feature__` can restore the original `__import__`.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
-python3 -m venv "$folder/venv"
-"$folder/venv/bin/pip" install -q --disable-pip-version-check PySide6-Essentials==6.11.3
+python3.14 -m venv "$folder/venv"
+"$folder/venv/bin/pip" install -q --disable-pip-version-check PySide6-Essentials==6.12.1
 
 cat >"$folder/read.py" <<'PYTHON'
 import builtins

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # A timeout of 25 days or more raises OverflowError on qasync's event loop, but not on asyncio's.
 #
-# qasync 0.28.0 with PySide6 6.11.3. Each call_later becomes a Qt timer, whose interval is a signed 32-bit number of
+# qasync 0.29.1 with PySide6 6.12.1. Each call_later becomes a Qt timer, whose interval is a signed 32-bit number of
 # milliseconds (24 days 20 hours). asyncio.sleep, timeout and wait_for all use call_later, so a deadline a month away
 # fails immediately. Wait in shorter steps.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
-python3 -m venv "$folder/venv"
-"$folder/venv/bin/pip" install -q --disable-pip-version-check qasync==0.28.0 PySide6-Essentials==6.11.3
+python3.14 -m venv "$folder/venv"
+"$folder/venv/bin/pip" install -q --disable-pip-version-check qasync==0.29.1 PySide6-Essentials==6.12.1
 
 cat >"$folder/wait.py" <<'PYTHON'
 import asyncio

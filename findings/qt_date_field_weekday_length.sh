@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # A year cannot be typed into a Hindi or Arabic QDateEdit whose format starts with the weekday.
 #
-# In PySide6 6.11.3, typing 2015 over the year of "ddd d MMM yyyy" works in English and Spanish, whose short weekday
+# In PySide6 6.12.1, typing 2015 over the year of "ddd d MMM yyyy" works in English and Spanish, whose short weekday
 # names all have the same length. In Hindi and Arabic they do not, and the field usually ends with another year.
 # Without "ddd" it works in all four.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
-python3 -m venv "$folder/venv"
-"$folder/venv/bin/pip" install -q --disable-pip-version-check PySide6-Essentials==6.11.3
+python3.14 -m venv "$folder/venv"
+"$folder/venv/bin/pip" install -q --disable-pip-version-check PySide6-Essentials==6.12.1
 
 QT_QPA_PLATFORM=offscreen QT_LOGGING_RULES="qt.text.*=false" "$folder/venv/bin/python" - <<'PYTHON'
 from PySide6.QtCore import QDate, QLocale

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Qt reports success when CUPS refuses a print job.
 #
-# With PySide6 6.11.3 and a queue that is not accepting jobs, `QPainter.begin` and `end` return true and the printer's
+# With PySide6 6.12.1 and a queue that is not accepting jobs, `QPainter.begin` and `end` return true and the printer's
 # state is Idle, exactly as for a job that was queued. Needs root and Qt's system libraries.
 set -euo pipefail
 if ! command -v cupsd >/dev/null || ! command -v lpadmin >/dev/null; then
@@ -9,8 +9,8 @@ if ! command -v cupsd >/dev/null || ! command -v lpadmin >/dev/null; then
 fi
 folder=$(mktemp -d)
 trap 'kill $(jobs -p); wait; rm -rf "$folder"' EXIT
-python3 -m venv "$folder/venv"
-"$folder/venv/bin/pip" install -q --disable-pip-version-check --no-compile PySide6-Essentials==6.11.3
+python3.14 -m venv "$folder/venv"
+"$folder/venv/bin/pip" install -q --disable-pip-version-check --no-compile PySide6-Essentials==6.12.1
 
 export CUPS_SERVER=$folder/socket QT_QPA_PLATFORM=offscreen
 printf 'Listen %s\n<Policy default>\n<Limit All>\nOrder deny,allow\n</Limit>\n</Policy>\n' "$CUPS_SERVER" >"$folder/cupsd.conf"

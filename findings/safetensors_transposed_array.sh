@@ -7,10 +7,10 @@
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
-python3 -m venv "$folder/venv"
+python3.14 -m venv "$folder/venv"
 
 seen=$(for version in 0.5.3 0.8.0; do
-    "$folder/venv/bin/pip" install -q --disable-pip-version-check --no-deps "safetensors==$version" numpy==2.4.6
+    "$folder/venv/bin/pip" install -q --disable-pip-version-check --no-deps "safetensors==$version" numpy==2.6.0
     "$folder/venv/bin/python" - <<'PYTHON'
 import numpy as np
 import safetensors

@@ -8,8 +8,8 @@ set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 cd "$folder"
-python3 -m venv venv
-venv/bin/pip install -q --disable-pip-version-check tesserocr==2.13.0 pillow==13.0.0
+python3.14 -m venv venv
+venv/bin/pip install -q --disable-pip-version-check tesserocr==2.13.0 pillow==13.1.0
 apt-get download -qq tesseract-ocr-{hin,ara,script-deva}=1:4.1.0-2 fonts-dejavu-core 2>/dev/null
 for package in ./*.deb; do dpkg-deb -x "$package" .; done
 

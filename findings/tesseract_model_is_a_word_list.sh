@@ -8,8 +8,8 @@
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
-python3 -m venv "$folder/venv"
-"$folder/venv/bin/pip" install -q --disable-pip-version-check tesserocr==2.13.0 pillow==13.0.0
+python3.14 -m venv "$folder/venv"
+"$folder/venv/bin/pip" install -q --disable-pip-version-check tesserocr==2.13.0 pillow==13.1.0
 (cd "$folder" && apt-get download -qq tesseract-ocr-script-latn 2>/dev/null && dpkg-deb -x ./*.deb .)
 
 cat >"$folder/read.py" <<'PYTHON'

@@ -7,7 +7,7 @@
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
-python3 -m venv "$folder/venv"
+python3.14 -m venv "$folder/venv"
 "$folder/venv/bin/pip" install -q --disable-pip-version-check --only-binary :all: xllamacpp==2026.10.11549
 
 seen=$("$folder/venv/bin/python" - <<'PYTHON'

@@ -7,8 +7,8 @@
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
-python3 -m venv "$folder/venv"
-"$folder/venv/bin/pip" install -q --disable-pip-version-check --no-deps zxing-cpp==3.2.3 numpy==2.4.6
+python3.14 -m venv "$folder/venv"
+"$folder/venv/bin/pip" install -q --disable-pip-version-check --no-deps zxing-cpp==3.2.3 numpy==2.6.0
 
 seen=$("$folder/venv/bin/python" - <<'PYTHON'
 import numpy as np
