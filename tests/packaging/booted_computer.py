@@ -81,7 +81,8 @@ class BootedComputer:
         root.write("/etc/hostname", f"{name}\n")
         root.write("/etc/machine-id", f"{uuid.uuid4().hex}\n")
         root.run("useradd", "--create-home", USER)
-        for path in (ROOT, Path(sys.executable).resolve()):  # The user runs `desktop_user` from there.
+        # The user runs `desktop_user` from there, with a Python that may be linked from root's home.
+        for path in (ROOT, Path(sys.base_prefix), Path(sys.executable).resolve()):
             root.run("chmod", "a+x", *map(str, path.parents))
 
     @contextlib.contextmanager
