@@ -25,6 +25,27 @@ def _with_reason(sentence: str, reason: str) -> str:
     return _("{sentence} Reason: {reason}").format(sentence=sentence, reason=reason)
 
 
+def version_label(number: int) -> str:
+    return _("Version {number}").format(number=number)
+
+
+def version_title(version: SubmissionRow) -> str:
+    return _("{title}, version {number}").format(title=version.title, number=version.number)
+
+
+def open_version_label(number: int) -> str:
+    return _("Open version {number}").format(number=number)
+
+
+def view_annotations_label(number: int, *, is_current: bool = False) -> str:
+    text = _("View annotations") if is_current else _("View annotations on version {number}")
+    return text.format(number=number)
+
+
+def receipt_heading(*, is_collected: bool = False) -> str:
+    return _("Collected") if is_collected else _("Submitted")
+
+
 def describe_lateness(version: SubmissionRow, zone: str, now: int) -> str:
     """Say how late a version is by the school's clocks. An earlier time from its device is only a claim."""
 

@@ -12,7 +12,7 @@ from lms_desktop.client.files.csv_export import format_iso_time, save_csv
 from lms_desktop.client.keys.encryption import SubmissionContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_summary
-from lms_desktop.i18n import _
+from lms_desktop.client.submissions.labels import version_title
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.submissions.submissions import Submission, SubmissionRow, list_student_submissions
 from lms_desktop.school.years import ALL_COURSES, CourseScope
@@ -29,7 +29,7 @@ class SubmissionEntry:
     @property
     def name(self) -> str:
         """The default name for a downloaded copy."""
-        return _("{title}, version {number}").format(title=self.row.title, number=self.row.number)
+        return version_title(self.row)
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.submissions.form_labels import PARTNERS_HEADING
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
 from lms_desktop.client.submissions.team_work import TeamVersion, load_team_versions
 from lms_desktop.i18n import _
@@ -116,4 +117,4 @@ async def name_partner(
         CommandRejectedError: The classmate has submitted their own work or is a confirmed partner, or the
             assignment allows no more partners.
     """
-    return await session.send(PartnerName(assignment, student, is_named), label=_("Worked with"))
+    return await session.send(PartnerName(assignment, student, is_named), label=_(PARTNERS_HEADING))

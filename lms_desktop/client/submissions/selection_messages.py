@@ -12,6 +12,7 @@ from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.preflight import describe_renames
 from lms_desktop.client.formatting import format_size
 from lms_desktop.client.submissions import submit as api
+from lms_desktop.client.submissions.form_labels import EMPTY_FILE
 from lms_desktop.i18n import _, format_integer, ngettext
 
 MAX_REJECTED_SHOWN = 3
@@ -127,7 +128,7 @@ def _problem_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, s
     for entry in prepared.files:
         blank = missing and is_blank(entry.file) and matches_requirements(missing, entry.file.name)
         if entry.warning or blank:
-            warnings.setdefault(entry.warning or _("The file is empty."), []).append(entry.file.name)
+            warnings.setdefault(entry.warning or _(EMPTY_FILE), []).append(entry.file.name)
     for warning, names in warnings.items():
         yield (
             "alert",

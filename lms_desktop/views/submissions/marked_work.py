@@ -5,6 +5,7 @@ from functools import partial
 
 from lms_desktop.assessment.annotations import Annotation
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
+from lms_desktop.client.submissions.form_labels import TEAM_WORK_HEADING
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.client.submissions.team_work import TeamVersion
 from lms_desktop.errors import UserFacingError
@@ -78,7 +79,7 @@ class MarkedWorkCard(Card):
 
     def show_team_version(self, version: TeamVersion, *, is_current: bool) -> None:
         """Like `show_version`, for the work that a classmate submitted for the student."""
-        self._title.setText(_("Your team's work") if is_current else version.title)
+        self._title.setText(_(TEAM_WORK_HEADING) if is_current else version.title)
         self._start(version, version.annotations, partial(version.open, self._page.session))
 
     def clear(self) -> None:

@@ -5,7 +5,8 @@ from functools import partial
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QKeyEvent, QWheelEvent
 
-from lms_desktop.client.submissions.form_labels import CHOOSE_PARTNER, PARTNER_PENDING
+from lms_desktop.client.submissions.form_labels import CHOOSE_PARTNER, PARTNER_PENDING, PARTNERS_HEADING
+from lms_desktop.client.submissions.labels import open_version_label
 from lms_desktop.client.submissions.partners import OwnPartners, name_partner
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import Page, Route
@@ -39,7 +40,7 @@ class PartnersCard(Card):
     """Lists the student's partners, and lets them name a classmate. It is hidden if neither applies."""
 
     def __init__(self, page: Page, assignment: int) -> None:
-        super().__init__(label(_("Worked with"), "section"), gap=8)
+        super().__init__(label(_(PARTNERS_HEADING), "section"), gap=8)
         self._page = page
         self._assignment = assignment
         self._shown = OwnPartners()
@@ -68,7 +69,7 @@ class PartnersCard(Card):
         for version in partners.versions[1:]:  # The page shows the first.
             route = Route("version", version.submission, version.title, version)
             open_version = partial(self._page.context.navigate, route)
-            text = _("Open version {number}").format(number=version.content.number)
+            text = open_version_label(version.content.number)
             link = button(text, f"partners.version.{version.content.number}", on_click=open_version)
             self._lines.addWidget(wrap_layout(hbox(link, None)))
         set_visible(self._classmate, bool(partners.choices))

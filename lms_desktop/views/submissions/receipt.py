@@ -11,6 +11,8 @@ from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_datetime, format_exact_time, format_size, now_ms
 from lms_desktop.client.submissions import receipts as api
+from lms_desktop.client.submissions.form_labels import DATE_RECEIVED
+from lms_desktop.client.submissions.labels import receipt_heading
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import ItemState
@@ -158,7 +160,7 @@ class ReceiptCard(Card):
         )
         self._details_box.hide()
         self._details_button = button(_("Details"), "receipt.details", kind="link", on_click=self._toggle)
-        heading = label(_("Collected") if version.is_collected else _("Submitted"), "title")
+        heading = label(receipt_heading(is_collected=version.is_collected), "title")
         line = FlowLayout(
             wrap_layout(hbox(IconLabel("check-circle", "success", 24), heading)),
             label(format_datetime(version.timestamp, context.zone, now_ms())),
@@ -235,7 +237,7 @@ class ReceiptCard(Card):
         for line, (caption, text, role) in enumerate(
             (
                 (_("Files"), work, ""),
-                (_("Date received"), format_exact_time(receipt.version.timestamp, self._context.zone), ""),
+                (_(DATE_RECEIVED), format_exact_time(receipt.version.timestamp, self._context.zone), ""),
                 (_("Stored on"), stored_on, ""),
                 (_("Signed by"), receipt.signed_by, ""),
                 *(

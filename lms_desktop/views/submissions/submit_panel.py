@@ -12,6 +12,7 @@ from lms_desktop.client.submissions.answer_autosaves import DIVIDER, load_local_
 from lms_desktop.client.submissions.form_labels import (
     COMMENT_LABEL,
     SUBMIT_OWN_WORK,
+    SUBMITTING,
     UNSUBMIT_PENDING,
     UNSUBMIT_PROMPT,
     form_heading,
@@ -500,7 +501,7 @@ class SubmitPanel(Card):
         self._failed = False
         self._status_refreshed = False
         self.error_banner.set_message("")
-        self._title.setText(_("Submitting"))
+        self._title.setText(_(SUBMITTING))
         self.progress.show_progress(api.SubmissionProgress(None, 0, prepared.size))
         self._show_only(self.progress)
         self.receipt.show_version(None)
@@ -550,7 +551,7 @@ class SubmitPanel(Card):
 
     def _track_submission(self, item: OutboxItem, *, typed_digest: bytes = b"") -> None:
         self._pending_item = item
-        self._title.setText(_("Submitting"))
+        self._title.setText(_(SUBMITTING))
         self._status_label.setText(_pending_status_text(api.SubmissionProgress(item, 0, 0)))
         self._show_only(self.progress, self._status_label, self._pending_box)
         announce(self._status_label, self._status_label.text())

@@ -8,7 +8,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.submissions import my_submissions as api
 from lms_desktop.client.submissions.form_labels import HISTORY_HEADING
-from lms_desktop.client.submissions.labels import describe_submission
+from lms_desktop.client.submissions.labels import describe_submission, version_label
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import Page, Route
@@ -58,8 +58,7 @@ class VersionPanel(QWidget):
         self._choice.clear()
         for entry in entries:
             _description, state, _tone = describe_submission(entry.row, self._context.zone)
-            name = _("Version {number}").format(number=entry.row.number)
-            self._choice.addItem(f"{name}  ·  {state}")
+            self._choice.addItem(f"{version_label(entry.row.number)}  ·  {state}")
         self.setVisible(bool(entries))
         if entries:
             self._show_chosen()

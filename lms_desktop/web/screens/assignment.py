@@ -19,10 +19,14 @@ from lms_desktop.client.submissions import student_assignment as api
 from lms_desktop.client.submissions.decryption import decrypt_own_details
 from lms_desktop.client.submissions.form_labels import (
     CHOOSE_PARTNER,
+    DATE_RECEIVED,
     HISTORY_HEADING,
+    INSTRUCTIONS_HEADING,
     PARTNER_PENDING,
+    PARTNERS_HEADING,
     SEE_ATTACHMENTS,
     SUBMIT_OWN_WORK,
+    TEAM_WORK_HEADING,
     UNSUBMIT_PENDING,
     UNSUBMIT_PROMPT,
     form_heading,
@@ -182,7 +186,7 @@ def _instructions(details: api.AssignmentDetails) -> Element:
     files = FilesAddress(Origin.ATTACHMENTS, assignment)
     fallback = _(SEE_ATTACHMENTS) if content.files else _("No instructions.")
     return card(
-        _("Instructions"),
+        _(INSTRUCTIONS_HEADING),
         render_content(content.text or fallback, course, str(files)),
         content.files is not None and list_files(files, content.files.files),
         offline.status_part(files, content),
@@ -210,7 +214,7 @@ def _summary(details: api.AssignmentDetails, *, is_copy: bool = False) -> Elemen
     due = format_due(deadline.status.due, deadline.zone, deadline.now) if deadline.status.is_assigned else ""
     if deadline.status.kind.is_event and deadline.status.is_assigned and deadline.has_due_date:
         due = format_datetime(deadline.status.due, deadline.zone, deadline.now)
-    badges = [(_("Submitted"), "success") if details.pending else labels.assignment_badge(details)]
+    badges = [(labels.receipt_heading(), "success") if details.pending else labels.assignment_badge(details)]
     if is_copy:
         badges = storable_badges(deadline.status, badges)
     status = h("span.status", (pill(*badge) for badge in badges))
@@ -262,9 +266,9 @@ async def _work(app: App, details: api.AssignmentDetails, known_arrival: int) ->
             note = _("It arrived after the closing date. It does not count unless staff accept it.")
         waiting = _("The receipt is not available yet.")
         proof = (h("p", note), _arrival(session, arrival)) if arrival else h("p", waiting)
-        content.append(card("", _done_heading(_("Submitted")), proof, id="submitted"))
+        content.append(card("", _done_heading(labels.receipt_heading()), proof, id="submitted"))
     elif current:
-        heading = _done_heading(_("Collected") if current.is_collected else _("Submitted"))
+        heading = _done_heading(labels.receipt_heading(is_collected=current.is_collected))
         content.append(card("", heading, _current_version(details, current), id="submitted"))
     sent = part("assignment.sent_since", "uploads", assignment=details.row.assignment, time=known_arrival)
     form = storable_with_dates(lambda: _form(details), lambda: _form(details, sent))
@@ -295,22 +299,22 @@ async def _partners_card(session: Session, details: api.AssignmentDetails) -> El
     if choices:
         buttons = (action(name, student, is_named=True) for name, student in choices)
         content.append(disclosure(_(CHOOSE_PARTNER), h("div.actions", buttons)))
-    return card(_("Worked with"), content, id="partners") if content else None
+    return card(_(PARTNERS_HEADING), content, id="partners") if content else None
 
 
 def _team_version_link(version: TeamVersion) -> Element:
     href = link("team-version", version.assignment, version.submission)
     if version.annotations:
-        text = _("View annotations on version {number}").format(number=version.content.number)
+        text = labels.view_annotations_label(version.content.number)
         return link_button(text, href, "highlighter", "primary")
-    return link_button(_("Open version {number}").format(number=version.content.number), href, "file")
+    return link_button(labels.open_version_label(version.content.number), href, "file")
 
 
 async def show_team_version(app: App, assignment: int, submission: int) -> Element:
     files = FilesAddress(Origin.TEAM, assignment, submission)
     stored, marks = await files.open(await app.session())
     content = list_or_preview(files, stored.files, marks)
-    return screen(_("Your team's work"), content, back=link("assignment", assignment))
+    return screen(_(TEAM_WORK_HEADING), content, back=link("assignment", assignment))
 
 
 async def name_partner(app: App, *, assignment: str, student: str, is_named: bool) -> Effect:
@@ -390,9 +394,7 @@ def _form(details: api.AssignmentDetails, sent: Element | None = None) -> Elemen
 def _version_row(version: SubmissionRow, zone: str) -> Element:
     description, badge, tone = labels.describe_submission(version, zone)
     href = link("version", version.assignment, version.submission)
-    return row(
-        _("Version {number}").format(number=version.number), description, href, "file", pill(badge, tone)
-    )
+    return row(labels.version_label(version.number), description, href, "file", pill(badge, tone))
 
 
 async def _find_version(session: Session, assignment: int | str, submission: int | str) -> SubmissionRow:
@@ -409,7 +411,7 @@ async def show_version(app: App, assignment: int, submission: int) -> Element:
     (stored, marks), note = await files.open(session), (await decrypt_own_details(session, version)).note
     description, badge, tone = labels.describe_submission(version, session.zone)
     return screen(
-        _("{title}, version {number}").format(title=version.title, number=version.number),
+        labels.version_title(version),
         h("p.summary", pill(badge, tone), description),
         note and card(_("Comment"), h("p.verbatim", note)),
         list_or_preview(files, stored.files, marks),
@@ -467,7 +469,7 @@ def _receipt(
     code: str, time: str, files: Sequence[FileEntry], save: dict[str, object], note: str = ""
 ) -> Element:
     names = summarize_names([file.name for file in files]) if files else ""
-    lines = facts(((_("Date received"), time), (_("Files"), names), (_("Receipt code"), code)))
+    lines = facts(((_(DATE_RECEIVED), time), (_("Files"), names), (_("Receipt code"), code)))
     return h(
         "div.stack",
         note and h("p", note),

@@ -26,6 +26,7 @@ from lms_desktop.client.grading.rubrics.rubric_labels import (
 )
 from lms_desktop.client.grading.student import own_grades
 from lms_desktop.client.key_sharing.rewrap_requests import request_rewraps
+from lms_desktop.client.submissions.labels import view_annotations_label
 from lms_desktop.client.submissions.student_assignment import ReleasedGrade
 from lms_desktop.i18n import _
 from lms_desktop.school.years import CURRENT_COURSES, CourseScope
@@ -153,9 +154,9 @@ def grade_card(grade: ReleasedGrade, zone: str) -> Element:
     assignment = grade.row.assignment
     annotations = []
     for version in grade.annotated_versions:
-        text = _("View annotations") if version.is_current else _("View annotations on version {number}")
+        text = view_annotations_label(version.number, is_current=version.is_current)
         href = link("version", assignment, version.submission)
-        annotations.append(link_button(text.format(number=version.number), href, "highlighter", "primary"))
+        annotations.append(link_button(text, href, "highlighter", "primary"))
     too_high = _("This grade exceeds the maximum points. Contact your instructor.")
     return card(
         _("Grade"),

@@ -10,7 +10,7 @@ from msgspec import structs
 from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.formatting import format_size
-from lms_desktop.client.submissions.form_labels import NOT_SUBMITTED
+from lms_desktop.client.submissions.form_labels import EMPTY_FILE, NOT_SUBMITTED
 from lms_desktop.client.submissions.receipts import load_arrival_receipt
 from lms_desktop.client.submissions.selection_messages import (
     MAX_REJECTED_SHOWN,
@@ -120,7 +120,7 @@ def _file_row(selection: StoredSelection, file: SelectedFile) -> Element:
     if file is selection.extended_pdf:
         note = _("The images are added after its last page.")
     elif not file.original.file.size:
-        note = _("The file is empty.")
+        note = _(EMPTY_FILE)
     elif file_type(file.name) is FileType.IMAGE:
         note = _("This browser cannot open this image. It is sent as it is, in a file of its own.")
     return h(

@@ -398,7 +398,7 @@ def _status(upload: UploadStatus, edit: dict[str, object] | None) -> Element:
         h("p", pill(_(form_labels.NOT_SUBMITTED), "danger"), " ", advice, data_announce=True),
         banner(upload.error, "danger"),
         upload.sending
-        and h("progress", value=upload.done, max=upload.total or 1, aria_label=_("Submitting")),
+        and h("progress", value=upload.done, max=upload.total or 1, aria_label=_(form_labels.SUBMITTING)),
         upload.sending and h("p.muted.transfer", upload.progress),
         h(
             "div.actions",
