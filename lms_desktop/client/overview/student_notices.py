@@ -12,6 +12,9 @@ from lms_desktop.school.messages.threads import ReplyRow
 from lms_desktop.school.submissions.partners import PartnerWithdrawalRow
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 
+TO_DO_HEADING: Final = N_("To do")
+NEW_WORK: Final = N_("New")
+CHANGED_WORK: Final = N_("Updated")
 REPORT_CARD_READY: Final = N_("Your report card is ready")
 REGRADE_ANSWERED: Final = N_("Your regrade request was answered: “{title}”")
 

@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.formatting import format_due, format_time_ago, now_ms
 from lms_desktop.client.overview import dashboard as api
 from lms_desktop.client.overview.inbox import InboxKind
+from lms_desktop.client.overview.student_notices import NEW_WORK, TO_DO_HEADING
 from lms_desktop.client.submissions.status_labels import to_do_badge
 from lms_desktop.client.tutor.practice_results import send_results
 from lms_desktop.client.tutor.reviews import DueReview, load_due_reviews
@@ -124,7 +125,9 @@ class StudentDashboard(DashboardPage):
             return [quiet_card("check-circle", "success", _("Nothing due"))]
         # A backlog must not hide what is due next.
         rows = min(max(INITIAL_ITEM_COUNT, len(urgent) + SHORT_LIST_ROWS), MAX_INITIAL_ROWS)
-        return list_cards("to_do", _("To do"), items, self._build_to_do_row, count=len(items), rows=rows)
+        return list_cards(
+            "to_do", _(TO_DO_HEADING), items, self._build_to_do_row, count=len(items), rows=rows
+        )
 
     def _bucket(self, work: SubmissionStatusRow) -> DueBucket:
         return deadlines.due_bucket(work.due, now_ms(), self.zone)
@@ -156,7 +159,7 @@ class StudentDashboard(DashboardPage):
             f"due.{item.assignment}",
             self.course_icon(item.kind.wording.icon, item.course),
             item.title,
-            join_details(_("New") if self._is_new(item) else "", item.course_title, due, note),
+            join_details(_(NEW_WORK) if self._is_new(item) else "", item.course_title, due, note),
             badge=pill(badge, tone) if badge else None,
             accessible_name=", ".join(filter(None, (badge, item.title, item.course_title, due))),
             on_click=lambda: self.navigate_to("assignment", item.assignment, item.course_title),

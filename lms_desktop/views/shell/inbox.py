@@ -13,7 +13,7 @@ from PySide6.QtWidgets import QApplication, QSystemTrayIcon, QWidget
 
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.overview.inbox import InboxItem, InboxKind
-from lms_desktop.client.overview.student_notices import count_new_items
+from lms_desktop.client.overview.student_notices import CHANGED_WORK, count_new_items
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _
 from lms_desktop.views.screen.page import InboxEntry, Route
@@ -43,7 +43,7 @@ KIND_LABELS = {
     InboxKind.ANNOUNCEMENT: (N_("Announcement"), "accent"),
     InboxKind.ASSIGNMENT: (N_("Assignment"), "accent"),
     InboxKind.DISCUSSION: (N_("Discussion"), "accent"),
-    InboxKind.CHANGED_WORK: (N_("Updated"), "accent"),
+    InboxKind.CHANGED_WORK: (CHANGED_WORK, "accent"),
     InboxKind.MATERIAL: (N_("Material"), ""),
     InboxKind.REJECTED: (N_("Rejected"), "danger"),
     InboxKind.REJECTED_WORK: (N_("Rejected"), "danger"),

@@ -15,8 +15,11 @@ from lms_desktop.client.formatting import (
 )
 from lms_desktop.client.grading.regrade_requests import list_recent_replies
 from lms_desktop.client.overview.student_notices import (
+    CHANGED_WORK,
+    NEW_WORK,
     REGRADE_ANSWERED,
     REPORT_CARD_READY,
+    TO_DO_HEADING,
     WorkNews,
     WorkNotice,
     count_new_items,
@@ -159,7 +162,7 @@ async def show(app: App) -> Element:
     more = link_button(_("All announcements"), link("announcements"), "comment")
     problems = [_rejection(notice) for notice in notices], storable(part("shell.unsent", "uploads"))
     page = screen(
-        _("To do"),
+        _(TO_DO_HEADING),
         bool(news) and jump_button(count, "news", "corner"),
         storable(part("due.unsent_button", "uploads")),
         bool(notices) and jump_button(format_notice_count(len(notices)), "news", "corner.danger"),
@@ -255,8 +258,8 @@ def _notice_row(notice: WorkNotice) -> Element:
 
 def _news_pill(news: WorkNews | None) -> Element | None:
     if news is WorkNews.NEW:
-        return pill(_("New"), "accent")
-    return pill(_("Updated"), "warning") if news is WorkNews.CHANGED else None
+        return pill(_(NEW_WORK), "accent")
+    return pill(_(CHANGED_WORK), "warning") if news is WorkNews.CHANGED else None
 
 
 def _shortened(entries: list[Element], route: str, describe: Callable[[int], str]) -> list[Element]:
