@@ -12,7 +12,7 @@ from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.plan import Plan, PlanItem, load_published_plan
 from lms_desktop.client.records import open_records, read_blob
 from lms_desktop.client.session import Session
-from lms_desktop.i18n import _
+from lms_desktop.i18n import N_, _
 from lms_desktop.school.lessons import (
     LessonPoll,
     PollState,
@@ -24,6 +24,8 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.records import RecordRow
 from lms_desktop.wire import decode
 
+BAR_NAME: Final = N_("Lesson")
+SHOWN_ITEM_CAPTION: Final = N_("Now in class")
 POLL_LIFETIME_MS: Final = 3_600_000
 ITEM_LIFETIME_MS: Final = 2 * 3_600_000
 """How long a step stays up if the teacher neither replaces it nor ends the lesson."""
@@ -73,6 +75,14 @@ class Poll:
     def text(self) -> str:
         """The question's Markdown, or a stand-in for a question that was spoken."""
         return self.content.prompt.text or _("Answer the question that you heard.")
+
+    @property
+    def heading(self) -> str:
+        return _("Your instructor asks again") if self.content.repeats else _("Your instructor asks")
+
+    @property
+    def placeholder(self) -> str:
+        return _("Type a number") if self.takes_number else _("Type your answer")
 
     def describe(self, response: Response) -> str:
         """Return an answer in brief: the letters of its options, or what was typed."""

@@ -14,7 +14,7 @@ from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH, ItemImage
 from lms_desktop.assessment.text import item_plain_text, needs_rich_text
 from lms_desktop.client.errors import ClientError, NodeUnreachableError
 from lms_desktop.client.lessons.answers import OwnPollAnswer
-from lms_desktop.client.lessons.steps import LessonStep, Poll, load_images
+from lms_desktop.client.lessons.steps import BAR_NAME, SHOWN_ITEM_CAPTION, LessonStep, Poll, load_images
 from lms_desktop.client.plan.plan_labels import item_icon
 from lms_desktop.i18n import _
 from lms_desktop.views.quizzes.items.item_text import ItemText, spoken_item_text
@@ -79,7 +79,7 @@ class LessonBar(QFrame):
 
     def __init__(self, context: PageContext) -> None:
         super().__init__()
-        named(self, "lesson_bar", _("Lesson"))
+        named(self, "lesson_bar", _(BAR_NAME))
         self._context = context
         self.tasks = TaskScope(context.messages)
         self.step = LessonStep()
@@ -92,7 +92,7 @@ class LessonBar(QFrame):
         self._item_icon = IconLabel("page", "accent", 18)
         self._item_title = ElidedLabel("", "strong")
         self._open = button(_("Open"), "lesson_bar.open", on_click=self._open_item)
-        caption = label(_("Now in class"), "muted")
+        caption = label(_(SHOWN_ITEM_CAPTION), "muted")
         self._item_row = wrap_layout(
             hbox(caption, self._item_icon, self._item_title, self._open, gap=10, stretch=2)
         )
@@ -137,11 +137,10 @@ class LessonBar(QFrame):
     def _start_poll(self, poll: Poll) -> None:
         self.tasks.cancel()
         self._answer = OwnPollAnswer(self._context.session, poll)
-        heading = _("Your instructor asks again") if poll.content.repeats else _("Your instructor asks")
-        self._heading.set_full_text(heading)
+        self._heading.set_full_text(poll.heading)
         self._build(poll, ())
         hint = _("Press {key} to answer.").format(key=FOCUS_KEY) if poll.is_open else ""
-        announce(self, f"{heading}: {spoken_item_text(poll.text)} {hint}")
+        announce(self, f"{poll.heading}: {spoken_item_text(poll.text)} {hint}")
         self.tasks.start(self._load_answer(self._answer))
         if poll.content.blob is not None:
             self.tasks.start(self._load_images(poll))
@@ -176,7 +175,7 @@ class LessonBar(QFrame):
             self._field = line_edit(
                 "lesson_bar.answer", spoken_item_text(poll.text), typed, MAX_ANSWER_LENGTH
             )
-            self._field.setPlaceholderText(_("Type a number") if poll.takes_number else _("Type your answer"))
+            self._field.setPlaceholderText(poll.placeholder)
             self._field.returnPressed.connect(self._enter)
             self._field.textEdited.connect(self._show_answer)
             self._send = button(_("Send"), "lesson_bar.send", kind="primary", on_click=self._enter)

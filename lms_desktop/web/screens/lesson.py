@@ -6,7 +6,7 @@ from lms_desktop.assessment.items import option_letter
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.lessons.answers import OwnPollAnswer
-from lms_desktop.client.lessons.steps import LessonStep, Poll, load_own_step
+from lms_desktop.client.lessons.steps import BAR_NAME, SHOWN_ITEM_CAPTION, LessonStep, Poll, load_own_step
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.web.app import App
@@ -25,7 +25,7 @@ async def bar(app: App) -> Element | None:
     if poll is None and step.item is None:
         return None
     question = None if poll is None else _build_poll(poll, await _own_answer(app, session, poll))
-    return h("section.lesson", question, _build_item(step), aria_label=_("Lesson"))
+    return h("section.lesson", question, _build_item(step), aria_label=_(BAR_NAME))
 
 
 async def _own_answer(app: App, session: Session, poll: Poll) -> OwnPollAnswer:
@@ -44,19 +44,19 @@ async def _own_answer(app: App, session: Session, poll: Poll) -> OwnPollAnswer:
 def _build_item(step: LessonStep) -> Element | None:
     if step.item is None or step.plan is None:
         return None
-    title = h("p", h("span.muted", _("Now in class")), " ", h("strong", step.item.title), data_announce=True)
+    caption = h("span.muted", _(SHOWN_ITEM_CAPTION))
+    title = h("p", caption, " ", h("strong", step.item.title), data_announce=True)
     return h(
         "div.shown", title, link_button(_("Open"), link("item", step.plan.course.course, step.item.plan_id))
     )
 
 
 def _build_poll(poll: Poll, answer: OwnPollAnswer) -> Element:
-    heading = _("Your instructor asks again") if poll.content.repeats else _("Your instructor asks")
     status, tone = answer.describe(poll)
     hide = not poll.is_open and h("button.button.quiet", _("Hide"), type="button", action=call("lesson.hide"))
     return h(
         "div.poll",
-        h("div", h("p.muted", heading), render_item(poll.text), data_announce=True),
+        h("div", h("p.muted", poll.heading), render_item(poll.text), data_announce=True),
         _build_options(poll, answer) if poll.options else _build_field(poll, answer),
         h("div.shown", h("p.verdict", status, data_tone=tone, data_announce=True), hide),
         id=f"poll/{poll.course}/{poll.id}",
@@ -82,7 +82,6 @@ def _build_options(poll: Poll, answer: OwnPollAnswer) -> Element:
 
 
 def _build_field(poll: Poll, answer: OwnPollAnswer) -> Element:
-    prompt = _("Type a number") if poll.takes_number else _("Type your answer")
     text = answer.response.value() if answer.response else ""
     if not poll.is_open:
         return h("p.verbatim", text, dir="auto")
@@ -90,8 +89,8 @@ def _build_field(poll: Poll, answer: OwnPollAnswer) -> Element:
         "input",
         name="text",
         value=text,
-        placeholder=prompt,
-        aria_label=prompt,
+        placeholder=poll.placeholder,
+        aria_label=poll.placeholder,
         maxlength=MAX_ANSWER_LENGTH,
         autocomplete="off",
         required=True,
