@@ -15,6 +15,7 @@ from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, Nod
 from lms_desktop.client.files import printouts
 from lms_desktop.client.keys.encryption import ExchangeContent
 from lms_desktop.client.session import Session
+from lms_desktop.client.tutor.answer_labels import RECORDS_HEADING
 from lms_desktop.client.tutor.exchanges import (
     WITHHELD_MESSAGE,
     Exchange,
@@ -343,7 +344,7 @@ def _answer_entry(exchange: Exchange, zone: str) -> printouts.TranscriptEntry:
         note = _("As of {when}").format(when=deadlines.format_time_with_zone(at, zone)) if at else ""
         text = "\n".join(exchange.records.lines)
         quotes = to_transcript_quotes(exchange.sources)
-        return printouts.TranscriptEntry(_("From the school's records"), text, quotes, note)
+        return printouts.TranscriptEntry(_(RECORDS_HEADING), text, quotes, note)
     text = message_to_plain_text(exchange.text) if exchange.is_extractive else format_generated_text(exchange)
     text = text or exchange.reason
     if exchange.is_extractive and exchange.sources:

@@ -19,8 +19,8 @@ from lms_desktop.client.files.local_autosaves import SavedText
 from lms_desktop.client.files.printouts import safe_file_name
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.session import Role
+from lms_desktop.client.tutor import answer_labels, safety
 from lms_desktop.client.tutor import conversations as conversations_api
-from lms_desktop.client.tutor import safety
 from lms_desktop.client.tutor import tutor as api
 from lms_desktop.client.tutor import tutor_settings as settings_api
 from lms_desktop.client.tutor.chat import ExchangeState
@@ -88,7 +88,7 @@ class TutorChatPage(Page):
         ("Shift+Enter", N_("New line")),
         ("Ctrl+N", N_("New conversation")),
         ("Ctrl+H", N_("Conversation history")),
-        ("Ctrl+M", N_("Ask the instructor")),
+        ("Ctrl+M", answer_labels.ASK_INSTRUCTOR),
         ("Esc", N_("Close the cited page")),
     )
 
@@ -464,7 +464,7 @@ class TutorChatPage(Page):
         elif previous is not None and previous.is_running and not current.is_running:
             declined = current.status in (AnswerStatus.DECLINED, AnswerStatus.BORDERLINE)
             announcement = current.failure_message or (
-                current.reason if declined or current.has_no_answer else _("The answer is complete")
+                current.reason if declined or current.has_no_answer else _(answer_labels.ANSWER_COMPLETE)
             )
         if announcement:
             announce(self, announcement)

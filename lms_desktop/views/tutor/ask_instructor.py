@@ -7,6 +7,7 @@ from PySide6.QtWidgets import QCheckBox, QWidget
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.messages import threads as api
+from lms_desktop.client.tutor import answer_labels
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.i18n import _, format_integer, ngettext, pgettext
 from lms_desktop.school import limits
@@ -47,7 +48,7 @@ class AskInstructorDialog(Dialog):
         super().__init__(
             parent,
             "ask_instructor",
-            _("Ask the instructor"),
+            _(answer_labels.ASK_INSTRUCTOR),
             _("&Send to the instructor"),
             context.messages,
             risk="visible",

@@ -12,6 +12,7 @@ from PySide6.QtWidgets import QFrame, QPushButton
 
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.tutor import answer_labels
 from lms_desktop.client.tutor.chat import (
     BUSY,
     DEFERRED_MESSAGE,
@@ -29,7 +30,7 @@ from lms_desktop.client.tutor.exchanges import (
     tabulate_lines,
 )
 from lms_desktop.client.tutor.record_answers import LinkTarget
-from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.i18n import _
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.tutor.safety import SafetyCard
@@ -54,14 +55,14 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import text_edit
 from lms_desktop.views.widgets.icons import IconLabel, icon
 
-_LINKS = {
-    LinkTarget.ASSIGNMENT: ("assignment", N_("View assignment")),
-    LinkTarget.GRADE: ("assignment", N_("View grade")),
-    LinkTarget.FEEDBACK: ("assignment", N_("View feedback")),
-    LinkTarget.GRADING: ("grading", N_("View assignment")),
-    LinkTarget.COURSE: ("course", N_("View course")),
-    LinkTarget.SUBMISSIONS: ("grades", N_("View my submissions")),
-    LinkTarget.GRADES: ("grades", N_("View my grades")),
+_ROUTES = {
+    LinkTarget.ASSIGNMENT: "assignment",
+    LinkTarget.GRADE: "assignment",
+    LinkTarget.FEEDBACK: "assignment",
+    LinkTarget.GRADING: "grading",
+    LinkTarget.COURSE: "course",
+    LinkTarget.SUBMISSIONS: "grades",
+    LinkTarget.GRADES: "grades",
 }
 ATTACHMENT_HEIGHT = 110  # pixels; longer attachments scroll
 BUBBLE_PADDING = 16  # pixels on each side of a question
@@ -82,7 +83,7 @@ class RecordAnswerCard(Card):
         self._as_of = label("", "small")
         self._text = label("", wrap=True, selectable=True)
         self._open = button("", f"{name}.open", icon_name="open", on_click=self._on_open)
-        heading = label(_("From the school's records"), "strong")
+        heading = label(_(answer_labels.RECORDS_HEADING), "strong")
         self.body.addLayout(hbox(IconLabel("school", "accent", 18), heading, None, self._as_of))
         self.body.addWidget(self._text)
         self.body.addLayout(hbox(self._open, None))
@@ -100,9 +101,8 @@ class RecordAnswerCard(Card):
         self._as_of.setVisible(as_of_ms > 0)
         self._open.setVisible(self._navigate is not None and answer is not None and answer.target is not None)
         if answer is not None and answer.target is not None:
-            route_name, link_text = _LINKS[answer.target]
-            self._route = Route(route_name, answer.number, answer.course_title)
-            relabel(self._open, _(link_text))
+            self._route = Route(_ROUTES[answer.target], answer.number, answer.course_title)
+            relabel(self._open, _(answer_labels.LINK_LABELS[answer.target]))
 
     def _on_open(self) -> None:
         if self._navigate is not None and self._route is not None:
@@ -208,8 +208,7 @@ class _QuotesCard(Card):
         self.body.addWidget(cards[0])
         further = cards[1:]
         if further and not is_sequence:
-            text = ngettext("{n} more source", "{n} more sources", len(further)).format(n=len(further))
-            toggle = _create_toggle(text, f"{self._name}.more")
+            toggle = _create_toggle(answer_labels.more_sources(len(further)), f"{self._name}.more")
             for card in further:
                 card.hide()
                 toggle.toggled.connect(card.setVisible)
@@ -240,7 +239,7 @@ class ExchangeCard(QFrame):
         self._byline = label("", "small")
         set_visible(self._byline, show_author)
         self.question = label("", wrap=True, selectable=True)
-        self.attachment = text_edit(f"{name}.shown", _("Attached work"), "", ATTACHMENT_HEIGHT)
+        self.attachment = text_edit(f"{name}.shown", _(answer_labels.ATTACHED_WORK), "", ATTACHMENT_HEIGHT)
         self.attachment.setMaximumHeight(ATTACHMENT_HEIGHT)
         self.attachment.setReadOnly(True)
         self.bubble = QFrame()
@@ -413,7 +412,7 @@ class ExchangeCard(QFrame):
         )
         self._relevance.addWidget(label(state.reason or fallback, wrap=True))
         if state.nearest is not None:
-            self._relevance.addWidget(label(_("Closest match"), "strong", wrap=True))
+            self._relevance.addWidget(label(_(answer_labels.CLOSEST_MATCH), "strong", wrap=True))
             nearest = state.nearest
             self._relevance.addWidget(
                 create_source_card(
@@ -425,7 +424,7 @@ class ExchangeCard(QFrame):
             confirm = self._actions.confirm
             buttons.append(
                 button(
-                    _("Answer anyway"),
+                    _(answer_labels.ANSWER_ANYWAY),
                     f"{self.objectName()}.yes",
                     kind="primary",
                     on_click=lambda: confirm(state),
@@ -433,14 +432,14 @@ class ExchangeCard(QFrame):
             )
         if self._actions.ask_instructor is not None:
             kind = "primary" if declined else ""
-            buttons.append(self._create_instructor_button(state, _("Ask the instructor"), kind))
+            buttons.append(self._create_instructor_button(state, _(answer_labels.ASK_INSTRUCTOR), kind))
         if buttons:
             self._relevance.addLayout(hbox(*buttons, None))
 
     def _show_no_answer(self, state: ExchangeState) -> None:
         self._relevance.addWidget(label(state.reason, "strong", wrap=True))
         if self._actions.ask_instructor is not None:
-            ask = self._create_instructor_button(state, _("Ask the instructor"), "primary")
+            ask = self._create_instructor_button(state, _(answer_labels.ASK_INSTRUCTOR), "primary")
             self._relevance.addLayout(hbox(ask, None))
 
     def _show_offers(self, state: ExchangeState) -> None:
@@ -474,7 +473,7 @@ class ExchangeCard(QFrame):
                 machine=state.answered_by
             )
             if state.answered_by
-            else _("Generated by AI. It may be wrong, so check the sources.")
+            else _(answer_labels.AI_DISCLAIMER)
         )
 
     def _show_explain(self, state: ExchangeState) -> None:
@@ -496,12 +495,7 @@ class ExchangeCard(QFrame):
             tone = "warning" if state.failure in (BUSY, "indexing") else "danger"
             self._footer.addWidget(Banner(state.failure_message or _("The answer was interrupted."), tone))
         if state.save_error:
-            self._footer.addWidget(
-                Banner(
-                    _("This answer could not be saved: {error}").format(error=state.save_error),
-                    "warning",
-                )
-            )
+            self._footer.addWidget(Banner(answer_labels.describe_save_error(state.save_error), "warning"))
         if state.is_unsynced:
             self._footer.addWidget(
                 label(_("Saved on this computer. It will sync automatically."), "small", wrap=True)
@@ -512,7 +506,7 @@ class ExchangeCard(QFrame):
             name = f"{self.objectName()}.again"
             buttons.append(button(_("Try again"), name, kind="primary", on_click=lambda: retry(state)))
         if state.failure and state.failure != "cancelled" and self._actions.ask_instructor is not None:
-            buttons.append(self._create_instructor_button(state, _("Ask the instructor"), ""))
+            buttons.append(self._create_instructor_button(state, _(answer_labels.ASK_INSTRUCTOR), ""))
         if buttons:
             self._footer.addLayout(hbox(*buttons, None))
 
@@ -522,7 +516,11 @@ class ExchangeCard(QFrame):
         exchange = state.exchange
         if exchange and exchange.may_need_instructor and not state.failure and self._actions.ask_instructor:
             is_about_deadline = exchange.is_records_lookup
-            text = _("Ask the instructor for more time") if is_about_deadline else _("Ask the instructor")
+            text = (
+                _("Ask the instructor for more time")
+                if is_about_deadline
+                else _(answer_labels.ASK_INSTRUCTOR)
+            )
             add_to_layout(self._next_steps, (self._create_instructor_button(state, text, ""), None))
 
     def _on_cancel(self) -> None:

@@ -8,6 +8,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.messages import threads as api
 from lms_desktop.client.messages.calls_for_help import suggest_call_text
+from lms_desktop.client.tutor import answer_labels
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
@@ -24,11 +25,11 @@ class SafetyCard(Card):
         super().__init__(gap=12)
         self._text = label("", "large", wrap=True, selectable=True)
         self._text.setObjectName(name)
-        note = label(_("Nobody is notified unless you choose to tell an instructor."), "small", wrap=True)
+        note = label(_(answer_labels.SAFETY_NOTE), "small", wrap=True)
         header = hbox(note, stretch=0)  # above the text, so that a long one cannot push it off the screen
         if on_report is not None:
             header.addWidget(
-                button(_("Tell an instructor"), f"{name}.tell", kind="primary", on_click=on_report)
+                button(_(answer_labels.TELL_INSTRUCTOR), f"{name}.tell", kind="primary", on_click=on_report)
             )
         self.body.addLayout(header)
         self.body.addWidget(self._text)
@@ -52,7 +53,7 @@ class TellInstructorDialog(Dialog):
         super().__init__(
             parent,
             "tell_instructor",
-            _("Tell an instructor"),
+            _(answer_labels.TELL_INSTRUCTOR),
             _("&Send to the instructor"),
             context.messages,
             risk="visible",

@@ -13,6 +13,7 @@ from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.messages.calls_for_help import suggest_call_text
 from lms_desktop.client.session import Session
+from lms_desktop.client.tutor import answer_labels
 from lms_desktop.client.tutor.chat import (
     DEFERRED_MESSAGE,
     OFFER_REASONS,
@@ -33,7 +34,7 @@ from lms_desktop.client.tutor.safety import get_safety_message
 from lms_desktop.client.tutor.study import list_study_materials, suggest_questions
 from lms_desktop.client.tutor.tutor import CHECK_WORK, StudyKind, StudyTask, check_question, get_tutor_state
 from lms_desktop.client.tutor.tutor_settings import describe_restriction, get_effective_setting
-from lms_desktop.i18n import _, ngettext
+from lms_desktop.i18n import _
 from lms_desktop.protocol.tutor import REVIEW_QUESTIONS_PER_ANSWER, RelevanceReason
 from lms_desktop.text.risk_phrases import contains_risk_phrase
 from lms_desktop.web.app import App
@@ -207,14 +208,12 @@ async def check_typed_text(app: App, *, topic: str, message: str) -> Element | N
 
 
 def _help(message: str, topic: str, question: str) -> Element:
-    text = suggest_call_text(question)
+    compose = call("messages.compose_call", topic=topic, text=suggest_call_text(question))
     return h(
         "section.card.help",
         h("p.verbatim", message, data_announce=bool(question)),
-        h("p.muted", _("Nobody is notified unless you choose to tell an instructor.")),
-        button(
-            _("Tell an instructor"), call("messages.compose_call", topic=topic, text=text), kind="primary"
-        ),
+        h("p.muted", _(answer_labels.SAFETY_NOTE)),
+        button(_(answer_labels.TELL_INSTRUCTOR), compose, kind="primary"),
     )
 
 
@@ -335,18 +334,18 @@ async def transcript(app: App, *, topic: str) -> Element:
 def render_exchange(state: ExchangeState, course: int, topic: str, index: int) -> Element:
     actions = _next_step_buttons(state, topic, index)
     if _may_need_instructor(state):
-        actions.append(
-            button(_("Ask the instructor"), call("messages.compose", topic=topic, text=state.question))
-        )
-    unsaved = state.save_error and _("This answer could not be saved: {error}").format(error=state.save_error)
-    ending = state.problem or state.failure_message or _("The answer is complete")
+        compose = call("messages.compose", topic=topic, text=state.question)
+        actions.append(button(_(answer_labels.ASK_INSTRUCTOR), compose))
+    unsaved = state.save_error and answer_labels.describe_save_error(state.save_error)
+    ending = state.problem or state.failure_message or _(answer_labels.ANSWER_COMPLETE)
     is_long = len(state.question) > _LONG_QUESTION_CHARS or state.question.count("\n") > _LONG_QUESTION_LINES
     reveals_answer = state.is_running and is_long and not state.help_text
     return h(
         "article.exchange",
         state.help_text and _help(state.help_text, topic, state.question),
         h("h2.question.verbatim", state.question or "…", dir="auto"),
-        state.attached_text and disclosure(_("Attached work"), h("p.verbatim", state.attached_text)),
+        state.attached_text
+        and disclosure(_(answer_labels.ATTACHED_WORK), h("p.verbatim", state.attached_text)),
         h("div.stack", not state.hides_refusal and _answer(state, course), data_reveal=reveals_answer),
         banner(state.problem or state.failure_message or unsaved, "warning"),
         h("p.muted" if state.is_running else "p.unseen", progress_text(state) or ending, data_announce=True),
@@ -365,7 +364,7 @@ def _next_step_buttons(state: ExchangeState, topic: str, index: int) -> list[Ele
     if state.is_deferred:
         return [button(_("Explain"), ask_again())]
     if state.can_confirm:
-        return [button(_("Answer anyway"), ask_again(confirm=True))]
+        return [button(_(answer_labels.ANSWER_ANYWAY), ask_again(confirm=True))]
     if state.reason_code == RelevanceReason.WHICH_DOCUMENT:
         return [
             button(joined(source.title, source.name), ask_again(document=number))
@@ -396,7 +395,7 @@ def _answer(state: ExchangeState, course: int) -> Content:
     if state.exchange and state.exchange.checked_lines:
         introduction.append(render_message(tabulate_lines(state.exchange.checked_lines)))
     if state.nearest and state.status is not AnswerStatus.ANSWERED:
-        return introduction, h("h3", _("Closest match")), source_card(state.nearest, 0, course)
+        return introduction, h("h3", _(answer_labels.CLOSEST_MATCH)), source_card(state.nearest, 0, course)
     withheld = state.is_withheld and h("p.muted", _(WITHHELD_MESSAGE))
     return introduction, state.generated_text and _generated(state), _quotes(state, course), withheld
 
@@ -408,9 +407,7 @@ def _quotes(state: ExchangeState, course: int) -> Content:
         source_card(source, number if is_sequence else 0, course) for number, source in enumerate(sources, 1)
     ]
     if (more := len(cards) - 1) > 0 and not is_sequence:
-        cards[1:] = [
-            disclosure(ngettext("{n} more source", "{n} more sources", more).format(n=more), cards[1:])
-        ]
+        cards[1:] = [disclosure(answer_labels.more_sources(more), cards[1:])]
     return bool(cards) and h("section.card.answer", h("h3", state.sources_title), cards)
 
 
@@ -432,25 +429,25 @@ def _generated(state: ExchangeState) -> Element:
         "section.card.answer",
         h("h3", state.generated_title),
         h("div.lead", render_message(state.generated_text)),
-        h("p.muted", _("Generated by AI. It may be wrong, so check the sources.")),
+        h("p.muted", _(answer_labels.AI_DISCLAIMER)),
     )
 
 
 def _records(answer: RecordAnswer) -> Element:
-    text = _("View assignment")
+    target = LinkTarget.ASSIGNMENT
     href = link("assignment", answer.number)
     if answer.target is LinkTarget.COURSE:
-        text = _("View course")
+        target = LinkTarget.COURSE
         href = link("course", answer.number)
     elif answer.target in (LinkTarget.GRADES, LinkTarget.SUBMISSIONS):
-        text = _("View my grades")
+        target = LinkTarget.GRADES
         href = link("grades")
     lines = [h("p", line) for line in answer.lines]
     return card(
         "",
-        h("h3", _("From the school's records")),
+        h("h3", _(answer_labels.RECORDS_HEADING)),
         lines,
-        answer.target is not None and link_button(text, href),
+        answer.target is not None and link_button(_(answer_labels.LINK_LABELS[target]), href),
     )
 
 
