@@ -90,6 +90,10 @@ class StudentDeadline:
             return explain_no_work(self.status.kind)
         return self._dates_text()
 
+    def late_warning(self) -> str:
+        """Return what to say wherever the student can submit, or "" unless that would be late."""
+        return self.late_policy_text() if self.accepts_submissions and self.is_overdue else ""
+
     def _dates_text(self) -> str:
         if self.is_upcoming:
             return self.opening_text()

@@ -144,7 +144,9 @@ def late_policy_notice(details: AssignmentDetails) -> tuple[str, str]:
         deadline.status.exempt
         or details.is_returned_on_paper
         or (current and not deadline.accepts_submissions)
-        or (current and not (current.is_late or deadline.status.needs_resubmission))
+        or (
+            current and not (current.is_late or deadline.status.needs_resubmission or deadline.late_warning())
+        )
     ):
         return "", "accent"
     is_missing = deadline.accepts_submissions and deadline.work.is_missing

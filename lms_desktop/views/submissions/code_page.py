@@ -85,6 +85,7 @@ class CodePage(Page):
         self.results.running_changed.connect(self._on_running_changed)
         self._problems = Banner()
         self._closed = Banner()
+        self._late = Banner()
         self._saving = label("", "small")
         self._position = label("", "small")
         self._status_timer = QTimer(self, singleShot=True, interval=STATUS_DELAY_MS)
@@ -99,7 +100,9 @@ class CodePage(Page):
             "code.columns", _("Instructions and code"), self._build_task(), work, sizes=[290, 710], gap=16
         )
         content = wrap_layout(vbox(columns, margins=(20, 10, 16, 10)))
-        self.set_content(ContentWithNotices(content, critical(self._problems), self._closed))
+        self.set_content(
+            ContentWithNotices(content, critical(self._problems), critical(self._late), self._closed)
+        )
         shortcut(self, "Ctrl+R", self._run.click)
         shortcut(self, "Ctrl+T", lambda: self.results.test() if self._test.isVisible() else None)
         shortcut(self, "Ctrl+F2", self.results.stop)
@@ -232,6 +235,7 @@ class CodePage(Page):
         self._test.setVisible(self.results.suite.has_tests)
         self._submit.setVisible(deadline.accepts_submissions)
         self._closed.set_message("" if deadline.accepts_submissions else deadline.late_policy_text())
+        self._late.set_message(deadline.late_warning(), "warning")
 
     def on_files_edited(self) -> None:
         """Follow other programs' changes, and the progress of syncing."""

@@ -274,8 +274,7 @@ class SubmitPanel(Card):
         self._editor.set_mode(is_closed=is_closed, has_files=self._is_combined)
         self._file_links.setVisible(kind.takes_files and not (kind.takes_text or is_closed))
         self._update_submit_button()
-        would_become_late = details.deadline.is_overdue and details.current_version is not None
-        warning = details.deadline.late_policy_text() if is_closed or would_become_late else ""
+        warning = details.deadline.late_policy_text() if is_closed else ""
         self._closed_banner.set_message(warning, "warning")
 
     def _show_idle(self, details: AssignmentDetails) -> None:

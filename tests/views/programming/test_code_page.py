@@ -9,11 +9,13 @@ from PySide6.QtTest import QTest
 from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.files import local_autosaves
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.programming.suites import save_suite
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.submissions.submit import open_own_submission, prepare_submission, submit_files
 from lms_desktop.client.workspaces import buffers
+from lms_desktop.school.deadlines import DAY
 from lms_desktop.system import filesystem
 from tests.e2e.lab import sign_in
 from tests.views.accessibility import find_accessibility_problems
@@ -209,3 +211,28 @@ def test_the_editor_opens_the_program_that_she_uploaded(open_app, tmp_path):
         )
     )
     assert open_editor(zofia, assignment).code == "print('from home')"
+
+
+def test_a_student_is_told_before_she_replaces_on_time_work_with_late_work(open_app, tmp_path, monkeypatch):
+    warning = "New submissions will be marked late"
+    (tmp_path / "main.py").write_text("print(1)\n")
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia, [tmp_path / "main.py"])
+    open_editor(zofia, assignment)
+    type_lines(zofia, "print(2)")
+    assert warning not in zofia.visible_text()
+    zofia.press("code.submit")
+    zofia.wait_for_text("RECEIPT")
+    assert warning not in zofia.visible_text()
+
+    async def after_the_due_date(_session):
+        return now_ms() + 6 * DAY
+
+    monkeypatch.setattr(type(zofia.window.session), "now_ms", after_the_due_date)
+    zofia.press("nav.student")
+    navigate(zofia, "assignment", assignment)
+    assert zofia.find("workspace.submit").isVisible()
+    assert zofia.visible_text().count(warning) == 1
+    zofia.press("workspace.edit")
+    assert zofia.find("code.submit").isVisible()
+    assert warning in zofia.visible_text()
