@@ -27,6 +27,7 @@ from lms_desktop.client.courses.stored_files import HiddenContentError, Reupload
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.errors import (
     CannotDecryptError,
+    ClientError,
     CommandRejectedError,
     InvalidInputError,
     NodeRequestError,
@@ -216,7 +217,9 @@ async def without_hidden_content(
 ) -> AsyncIterator[Sequence[CheckedFile]]:
     """Yield an item's files as students get them, and keep the originals of those that had to be cleaned.
 
-    Save the item within the block, since the cleaned copies are temporary.
+    Save the item within the block, since the cleaned copies are temporary. The originals are saved first,
+    because they may be the only copy. If the block is cancelled or fails before a new item is saved, they are
+    deleted again.
 
     Args:
         unchanged: The SHA-256 hashes of the files that the user has chosen to hand out as they are.
@@ -232,8 +235,16 @@ async def without_hidden_content(
     folder = session.private_dir / f"cleaned-{new_plan_id()}"
     try:
         copies = {entry: await write_clean_copy(entry, folder, str(n)) for n, entry in enumerate(originals)}
-        original_id = await _save_originals(session, course, plan_id, title, originals)
-        yield [copies.get(entry, entry) for entry in files]
+        original_id, earlier = await _find_originals(session, course, plan_id, originals)
+        try:
+            await _save_originals(
+                session, course, Placement(original_id, before=plan_id), title, originals, earlier
+            )
+            yield [copies.get(entry, entry) for entry in files]
+        except Exception, asyncio.CancelledError:
+            if earlier is None:  # Shielded, because a closing dialog can cancel its tasks again.
+                await asyncio.shield(_delete_lone_originals(session, course, plan_id, original_id))
+            raise
     finally:
         await asyncio.to_thread(remove_folder, folder, ignore_errors=True)
     order = [entry.plan_id for entry in await session.query(list_plan_entries, course)]
@@ -266,10 +277,10 @@ async def _checking_stored_files(
         yield reupload
 
 
-async def _save_originals(
-    session: Session, course: int, plan_id: int, title: str, files: Sequence[CheckedFile]
-) -> int:
-    """Save files as a Staff only draft, in place of any with the same names, and return its plan ID."""
+async def _find_originals(
+    session: Session, course: int, plan_id: int, files: Sequence[CheckedFile]
+) -> tuple[int, Draft[Content] | None]:
+    """Return the plan ID for an item's originals, and the draft that holds files with these names, if any."""
     identity = encode((plan_id, sorted(entry.file.name for entry in files)))
     original_id = (int.from_bytes(hashlib.sha256(identity).digest()[:8]) >> 2) + 1
     earlier = None
@@ -280,7 +291,19 @@ async def _save_originals(
             )
             if earlier is None:  # Staff have published it.
                 original_id = new_plan_id()
-    await save_marks(session, course, {original_id: StaffOnly.HIDDEN_CONTENT})
+    return original_id, earlier
+
+
+async def _save_originals(
+    session: Session,
+    course: int,
+    place: Placement,
+    title: str,
+    files: Sequence[CheckedFile],
+    earlier: Draft[Content] | None,
+) -> None:
+    """Save files as a Staff only draft, which replaces `earlier`."""
+    await save_marks(session, course, {place.plan_id: StaffOnly.HIDDEN_CONTENT})
     short_title = title[: limits.MAX_TITLE_LENGTH - _TITLE_SUFFIX_LENGTH].rstrip()
     await save_draft(
         session,
@@ -288,10 +311,18 @@ async def _save_originals(
         content=earlier.content if earlier else Material(_("{title} (original)").format(title=short_title)),
         files=files,
         draft=earlier,
-        place=Placement(original_id, before=plan_id),
+        place=place,
         unchanged={entry.file.sha256 for entry in files},
     )
-    return original_id
+
+
+async def _delete_lone_originals(session: Session, course: int, plan_id: int, original_id: int) -> None:
+    """Delete the draft with an item's originals, unless the plan has that item."""
+    with suppress(ClientError):  # The draft then stays Staff only, and the caller reports its own error.
+        records = {entry.plan_id: entry.record for entry in await session.query(list_plan_entries, course)}
+        draft_id = records.get(original_id)
+        if draft_id and not records.get(plan_id):
+            await session.send(DraftDelete(draft_id), label=_("Draft deleted"))
 
 
 async def find_plan_id(session: Session, course: int, record: int) -> int:

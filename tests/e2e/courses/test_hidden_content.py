@@ -1,5 +1,6 @@
 """Students get files without notes, comments and hidden parts, unless their teacher includes them."""
 
+import asyncio
 import io
 from pathlib import Path
 from unittest.mock import AsyncMock, patch
@@ -399,3 +400,30 @@ async def test_a_binary_object_needs_consent_unless_its_picture_shows_all_of_it(
     assert {name: (content.kinds, content.is_removable) for name, content in hidden.items()} == {
         name: (("embedded",), False) for name in objects if not name.startswith("plain")
     }
+
+
+@async_test
+async def test_a_cancelled_publication_does_not_leave_only_the_original(classroom, tmp_path):
+    teacher = classroom.instructor
+    before = await titles(teacher, classroom.course)
+    (tmp_path / "deck.pptx").write_bytes(office_files.pptx())
+    new, _errors = await materials.prepare_materials([tmp_path / "deck.pptx"])
+    uploading = asyncio.Event()
+
+    async def upload_for_ever(*_arguments):
+        uploading.set()
+        await asyncio.Event().wait()
+
+    with patch.object(materials, "upload_unencrypted", upload_for_ever):
+        task = asyncio.create_task(materials.publish(teacher, course=classroom.course, materials=new))
+        await uploading.wait()
+        task.cancel()
+        await asyncio.wait([task])
+    assert task.cancelled()
+    assert await titles(teacher, classroom.course) == before
+
+    await materials.publish(teacher, course=classroom.course, materials=new)
+    assert await titles(teacher, classroom.course) == [*before, "deck", "deck (original)"]
+    await publish_all(teacher, classroom.course)
+    assert not has_secret(await students_file(classroom, "deck"))
+    assert await original(teacher, classroom.course, "deck") == office_files.pptx()

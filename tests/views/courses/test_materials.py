@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 
 import pytest
@@ -141,6 +142,23 @@ def test_preview_survives_drafting_and_copying(omar: Actor, tmp_path: Path) -> N
         assert (await stored.read_preview(stored.files[0])).startswith(b"%PDF-")
 
     omar.run(scenario())
+
+
+def test_escape_during_an_upload_leaves_no_original(
+    omar: Actor, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def upload_for_ever(*_arguments: object) -> None:
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr("lms_desktop.client.courses.materials.upload_unencrypted", upload_for_ever)
+    (tmp_path / "deck.pptx").write_bytes(office_files.pptx())
+    drop(omar.page.list, mime_data_for(tmp_path / "deck.pptx"), QPointF(5, 5))
+    dialog = omar.dialog("material_dialog")
+    omar.wait_for_text("Students get a copy without this")
+    omar.press(dialog.submit_button.objectName(), settle=False)
+    omar.wait_until(lambda: [item.title for item in omar.page.plan.items] == ["deck (original)"])
+    dialog.reject()
+    omar.wait_until(lambda: not omar.page.plan.items)
 
 
 def test_accepting_a_workbook_does_not_hand_out_a_presentations_notes(omar: Actor, tmp_path: Path) -> None:
