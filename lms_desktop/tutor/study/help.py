@@ -130,7 +130,8 @@ class StudyHelp:
                 return self._practise(text, task.offset)
             case StudyKind.TOPICS:
                 passages = [self.index.passages[row] for part in parts for row in part.rows]
-                return StudyAnswer(RelevanceReason.PRACTICE, find_topics(passages))
+                reason = RelevanceReason.PRACTICE if chosen else RelevanceReason.NO_DOCUMENT
+                return StudyAnswer(reason, find_topics(passages))
             case StudyKind.EXPLANATION | StudyKind.CONCEPT:
                 sources = self.search(text)
                 return StudyAnswer(

@@ -38,6 +38,7 @@ from lms_desktop.client.tutor.practice import QuizQuestion, SelfMarkedQuestion
 from lms_desktop.client.tutor.practice_results import load_histories
 from lms_desktop.client.tutor.reviews import load_own_skills
 from lms_desktop.client.tutor.self_check import SelfCheck, Topic
+from lms_desktop.client.tutor.study import suggest_questions
 from lms_desktop.demo.language_model import share_model
 from lms_desktop.demo.school import DemoSchool, due_in_days
 from lms_desktop.demo.tutoring import host_tutor
@@ -391,6 +392,26 @@ def test_the_empty_page_suggests_questions_about_the_current_week(
     ]
     mia.press("ask.suggestion.1")
     assert answer(mia, 1).question == "Can you explain osmosis?"
+
+
+def test_no_question_is_suggested_about_a_file_without_passages(
+    biology: Biology, run: Runner, tmp_path: Path
+) -> None:
+    omar = biology.instructor
+    course = biology.course
+    (tmp_path / "Tides.txt").write_text("Tides")
+    (tmp_path / "Waves.txt").write_text("Wind makes waves. They break where the water is shallow.")
+    run(materials.add_section(omar, course=course, title="Week 3"))
+    new, _errors = run(materials.prepare_materials([tmp_path / "Tides.txt", tmp_path / "Waves.txt"]))
+    run(materials.publish(omar, course=course, materials=new))
+    run(biology.start_tutor(None), timeout_s=TIMEOUT_S)
+
+    def suggest(*, asks_tutor: bool) -> list[str]:
+        suggestions = run(suggest_questions(omar, course=course, asks_tutor=asks_tutor))
+        return [question.text for question in suggestions.questions]
+
+    assert suggest(asks_tutor=True) == ["Give me the main points of “Waves”"]
+    assert suggest(asks_tutor=False) == []
 
 
 def choose(actor: Actor, option: int) -> None:
