@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from msgspec.structs import replace
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QFontMetrics
 from PySide6.QtWidgets import QFrame, QPushButton, QWidget
@@ -236,6 +237,8 @@ class Sidebar(QFrame):
 
     def set_courses(self, courses: Sequence[CourseRow], *, has_past: bool) -> None:
         """List the user's active courses. Archived and past ones are reached through "All courses"."""
+        # The counts are not shown, and change whenever something is published.
+        courses = [replace(row, students=0, materials=0, assignments=0) for row in courses]
         if courses == self._listed_courses and has_past == self._has_past:
             return
         is_first_load = self._listed_courses is None
@@ -255,6 +258,8 @@ class Sidebar(QFrame):
             self._adapt_to_teaching(active, is_first_load=is_first_load)
         if self._role != Role.STUDENT or has_past or any(course.archived for course in courses):
             self._course_box.addWidget(self._create_item(Route("courses"), _("All courses"), "archive"))
+        for item in self._courses.findChildren(QPushButton):
+            item.show()  # Qt would show it only after `restore_focus`, which skips hidden widgets.
         self.set_current(self._current)
 
     def _adapt_to_teaching(self, courses: Sequence[CourseRow], *, is_first_load: bool) -> None:
