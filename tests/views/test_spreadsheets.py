@@ -83,6 +83,20 @@ def test_a_workbook_with_formulas_out_of_20_becomes_grades_out_of_100(omar, run,
     assert [row.saved_grade.points for row in rows if row.saved_grade] == [8333, 9000]
 
 
+def test_choosing_a_column_moves_no_button(omar, tmp_path: Path) -> None:
+    item = omar.page.table.rows.book.columns[0]
+    path = write_workbook(tmp_path, {"7A": ["Name|Part A|Part B", "Mia Larsen|3|4", "Yusuf Demir|5|6"]})
+    dialog = GradeImportDialog(omar.page, omar.page.context, item.assignment.assignment, path, lambda: None)
+    dialog.open()
+    omar.wait_for_text("Choose the column that holds the grades.")
+    omar.settle()
+    width = dialog.width()
+    choose_role(omar, "grade_import", 2, "Points")
+    omar.wait_for_text("Enter what the marks in “Part B” are out of.")
+    omar.settle()
+    assert dialog.width() == width
+
+
 def _with_saved_results(part: bytes) -> bytes:
     """Store each formula's result, as Excel does and openpyxl does not."""
     formula = rb"<f>(\d+)/3</f><v ?(?:/>|></v>)"

@@ -317,6 +317,7 @@ class PasteGradesDialog(Dialog):
         self._sheet.source.input_changed.connect(self._refresh)
         roles = [ColumnRole(role, paste.book.columns[number].title) for role, number in paste.columns.items()]
         self._sheet.set_sheets([paste.sheet], roles, paste.book.lines)
+        self._sheet.source.input_changed.connect(self.keep_width)
 
     def _refresh(self) -> None:
         self.submit_button.setEnabled(False)

@@ -75,6 +75,7 @@ class GradeImportDialog(Dialog):
         )
         self._sheet.set_sheets(preview.file.sheets, roles, preview.file.grading_list.rows)
         self._sheet.source.input_changed.connect(lambda: self._refresh(preview.file))
+        self._sheet.source.input_changed.connect(self.keep_width)
         self.show_preview(preview)
         if preview.changes:
             self.submit_button.setFocus()

@@ -11,7 +11,8 @@ from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import FramelessScrollArea, hbox, label, named, wrap_layout
 from lms_desktop.views.widgets.composition import LineEdit
 
-FIELD_WIDTH = 80  # pixels
+MIN_FIELD_WIDTH = 80  # pixels
+FIELD_PADDING = 32  # pixels of a field's width that its text cannot use
 MAX_TITLE_LENGTH = 24
 
 
@@ -49,7 +50,8 @@ class ScaleFields(FramelessScrollArea):
     def _make_field(self, column: int, title: str) -> LineEdit:
         name = _("“{title}” is out of").format(title=title)
         field = named(LineEdit(), f"{self._prefix}.out_of.{column}", name)
-        field.setFixedWidth(FIELD_WIDTH)
+        placeholder_width = max(map(self.fontMetrics().horizontalAdvance, (_("Required"), _("By row"))))
+        field.setFixedWidth(max(MIN_FIELD_WIDTH, placeholder_width + FIELD_PADDING))
         field.textEdited.connect(lambda text: self.edited.emit(column, text))
         return field
 

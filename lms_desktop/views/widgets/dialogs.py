@@ -231,6 +231,7 @@ class Dialog(QDialog):
         self._messages.box.setContentsMargins(0, GAP, 0, 0)
         self._messages.box.addWidget(self.error_banner)
         self._messages.changed.connect(self._place_messages)
+        self._widens_for_tables = True
         self._growth = 0  # pixels by which the dialog has grown for its messages
         self._bottom = vbox(self.footer, self._messages, gap=0)
         margins = (PADDING, 20, PADDING, 20)
@@ -382,11 +383,16 @@ class Dialog(QDialog):
         self.resize(width, height)
         self._place_messages()
 
+    def keep_width(self) -> None:
+        """Stop widening for tables, whose cells are about to change while the user works in the dialog."""
+        self._widens_for_tables = False
+
     def _required_width(self) -> int:
         """Return the width at which no button or table is truncated, capped at the available width."""
         from lms_desktop.views.widgets.tables import Table  # not needed before the first dialog
 
-        missing = (table.sizeHint().width() - table.width() for table in self.findChildren(Table))
+        tables = self.findChildren(Table) if self._widens_for_tables else []
+        missing = (table.sizeHint().width() - table.width() for table in tables)
         needed = max(self.width() + max(missing, default=0), self.layout().totalMinimumSize().width())
         return min(needed, self._available_size().width())
 
