@@ -488,6 +488,7 @@ class PdfViewer(QWidget):
             self._text_mode_button,
         ):
             widget.setEnabled(ready)
+        self._page_field.setVisible(ready)
         self._previous.setEnabled(ready and self.page > 1)
         self._next.setEnabled(ready and self.page < self.pages)
         self._zoom_label.setText(f"{self.view.zoom * 100:.0f} %" if ready else "")

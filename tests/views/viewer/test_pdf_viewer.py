@@ -60,6 +60,14 @@ def test_page_navigation_by_button_and_number(reader: PdfViewer, run: Runner) ->
     assert reader.page == 1
 
 
+def test_there_is_no_page_number_field_without_pages(reader: PdfViewer) -> None:
+    field = find(reader, "reader.page")
+    assert field.isVisible()
+    reader.close_document()
+    reader.show_placeholder("No submission")
+    assert not field.isVisible()
+
+
 def test_fit_to_width_follows_resize(reader: PdfViewer, run: Runner) -> None:
     wide = reader.view.zoom
     reader.resize(600, 700)
