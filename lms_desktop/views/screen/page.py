@@ -157,6 +157,9 @@ class Page(QWidget):
     retitled = Signal(str)
     """Emitted with the text for the window's top bar, which otherwise shows the route's title."""
 
+    attention_changed = Signal()
+    """Emitted when `needs_full_attention` may have changed."""
+
     reload_on: ClassVar[Changes] = Changes(0)
     shortcut_help: ClassVar[tuple[tuple[str, str], ...]] = ()
     needs_full_width: ClassVar[bool] = False
@@ -226,6 +229,11 @@ class Page(QWidget):
     def prevents_idle_lock(self) -> bool:
         """Whether the user counts as present even without any input."""
         return any(child.property(PLAYING_PROPERTY) for child in self.findChildren(QWidget))
+
+    @property
+    def needs_full_attention(self) -> bool:
+        """Whether a lesson's questions and links must stay away."""
+        return False
 
     def refresh(self) -> None:
         """Start loading the page, cancelling any load in progress."""

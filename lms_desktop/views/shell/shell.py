@@ -272,7 +272,8 @@ class Shell(QWidget):
         self._fit_sidebar()
 
     def _allow_lesson_bar(self) -> None:
-        self.lesson_bar.set_allowed(not self.is_in_exam and self._route.name != "attempt")
+        is_busy = self.page is not None and self.page.needs_full_attention
+        self.lesson_bar.set_allowed(not (self.is_in_exam or is_busy))
 
     @property
     def is_in_exam(self) -> bool:
@@ -317,6 +318,7 @@ class Shell(QWidget):
         self.page.retitled.connect(self._header.title.set_full_text)
         self.page.loaded.connect(self._announce_page)
         self.page.rerouted.connect(self._on_rerouted)
+        self.page.attention_changed.connect(self._allow_lesson_bar)
         self._route = route
         self._allow_lesson_bar()
         self._update_title()

@@ -19,6 +19,7 @@ from lms_desktop.views.lessons.tiles import fit_tiles
 from lms_desktop.views.screen.page import Route
 from tests.support.courses.lessons import answer_poll, illustrated_question
 from tests.support.quizzes.exams import open_exam
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.views.accessibility import find_accessibility_problems, find_label_problems
 from tests.views.navigation import go
 from tests.views.sample_courses import load_course
@@ -145,6 +146,22 @@ def test_the_bar_follows_a_student_but_never_into_an_exam(open_app):
     go(mia, Route("assignment", exam.assignment))
     mia.press("quiz.start")
     mia.wait_until(bar.isHidden)
+
+
+def test_a_student_who_waits_for_her_quiz_score_is_asked_too(open_app):
+    omar = open_app("A").sign_in("omar")
+    staff = omar.window.session
+    course = open_lesson(omar)
+    quiz = omar.run(open_exam(staff, course, key=sample_quiz()))
+    omar.run(teaching.ask(staff, course, text_question("Which sort is stable?", "Merge sort")))
+    mia = open_app("B").sign_in("mia")
+    bar = mia.find("lesson_bar")
+    go(mia, Route("assignment", quiz.assignment))
+    mia.press("quiz.start")
+    mia.wait_until(lambda: bar.isHidden() and getattr(mia.page, "view", None) is not None)
+    mia.run(mia.page.view.attempt.submit())
+    mia.wait_until(bar.isVisible)
+    assert mia.page.view.done.isVisible()
 
 
 def test_a_second_screen_outlives_the_page_and_closes_on_lock(open_app):
