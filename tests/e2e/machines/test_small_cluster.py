@@ -1,5 +1,6 @@
 """Submissions in a school with fewer than three storage nodes, and when more join."""
 
+import asyncio
 from functools import partial
 from pathlib import Path
 
@@ -10,6 +11,7 @@ from lms_desktop.client.people import people
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.demo.nodes import close_nodes, create_demo_nodes
+from lms_desktop.doctor.checks import run_checks
 from lms_desktop.node.recovery.archive import count_unsynced_work
 from lms_desktop.protocol.local import ItemState
 from tests.e2e.lab import has_blob, submit_file, temporary_classroom
@@ -42,6 +44,8 @@ async def test_submission_reports_its_replica_count_and_replicates_to_new_nodes(
             await eventually(lambda: is_stored_on("A", ItemState.ACCEPTED))
             first.stop()
             assert count_unsynced_work(first.data) == 1, "a reset would delete the only copy"
+            findings = await asyncio.to_thread(run_checks, first.data)
+            assert "1 item is saved only on this computer." in [finding.what for finding in findings]
             if not still_in_outbox:
                 (first.data / "outbox.db").unlink()
             await first.restart()
