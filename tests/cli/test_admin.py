@@ -154,3 +154,11 @@ async def test_temporary_node_starts_despite_a_stale_address_file(
     assert not address.exists()
     address.write_bytes(stale)
     assert await connect() != stale
+
+
+def test_the_end_of_input_at_a_prompt_interrupts_the_command(tmp_path):
+    command = subprocess_command("admin", "repair", "--data", str(tmp_path))
+    result = subprocess.run(command, input="", capture_output=True, text=True, start_new_session=True)
+    assert result.returncode == 1
+    assert "Interrupted" in result.stderr
+    assert "Traceback" not in result.stderr
