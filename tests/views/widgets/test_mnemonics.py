@@ -17,7 +17,8 @@ def make_control(kind: type[QWidget], text: str, window: QWidget) -> QWidget:
     else:
         control.setText(text)
     if isinstance(control, QLabel):
-        control.setBuddy(window)
+        # Never the window itself, which would hang (findings/pyside_buddy_makes_a_cycle.sh).
+        control.setBuddy(window.findChild(QLineEdit))
     control.resize(160, 40)
     return control
 
