@@ -150,14 +150,18 @@ async def open_earlier_keys(session: Session, old_passphrase: str) -> PersonKeys
     """Return the keys that the user had before a reset, or in a history that a restore has undone.
 
     Raises:
-        SignInError: This is none of the user's last passphrases before the reset or restore.
+        SignInError: It opens none of the user's earlier keys that this computer has.
     """
     former = await session.query(list_former_keys, session.person.number)
-    archived = abandoned.list_archived_keys(await abandoned.list_abandoned(session))
+    archived = await abandoned.list_archived_keys(session)
     for row in (*former, *archived):
         with contextlib.suppress(SignInError):
             return await unwrap_keys(session.cluster_id, row, old_passphrase)
-    raise SignInError(_("Incorrect passphrase."), hint=_("Enter the passphrase that you had at the time."))
+    hint = _("Enter the passphrase that you had at the time.")
+    (school,) = await session.query(get_school)
+    if school.epoch > 1:  # It may be correct, for keys whose archive has expired or is on another computer.
+        raise SignInError(_("This passphrase did not open the work that is still locked."), hint=hint)
+    raise SignInError(_("Incorrect passphrase."), hint=hint)
 
 
 async def recover_earlier_work(session: Session, keys: PersonKeys) -> int:

@@ -14,7 +14,7 @@ from lms_desktop.client.keys.encryption import SUBMISSION, SubmissionContent
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.client.submissions.reencryption import unwrap_original_key
 from lms_desktop.client.submissions.submit import has_submitted_since
-from lms_desktop.protocol.local import AbandonedSubmission, GetAbandonedSubmission
+from lms_desktop.protocol.local import AbandonedSubmission, GetAbandonedSubmission, ListArchivedKeys
 from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.people.people import PersonKeysRow, list_signing_keys_of
 from lms_desktop.school.submissions.submissions import Submission
@@ -33,9 +33,11 @@ async def list_abandoned(session: Session) -> list[AbandonedSubmission]:
     return submissions
 
 
-def list_archived_keys(submissions: Sequence[AbandonedSubmission]) -> list[PersonKeysRow]:
-    """Return the distinct wrapped keys that may open the submissions."""
-    distinct = dict.fromkeys(raw for submission in submissions for raw in submission.keys)
+async def list_archived_keys(session: Session) -> list[PersonKeysRow]:
+    """Return the distinct wrapped keys in this computer's archives that may open the user's lost work."""
+    lost = await session.link.call(ListArchivedKeys(session.person.number))
+    of_submissions = [raw for submission in await list_abandoned(session) for raw in submission.keys]
+    distinct = dict.fromkeys([*lost, *of_submissions])
     # The user is signed in, so a deactivation in the archived ledger no longer applies.
     return [replace(decode(PersonKeysRow, raw), active=True) for raw in distinct]
 

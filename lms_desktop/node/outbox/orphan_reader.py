@@ -32,7 +32,7 @@ from lms_desktop.school import (
 from lms_desktop.school.audit.audit import AuditFilter, list_audit_entries
 from lms_desktop.school.courses.assignments import Assignment, get_assignment
 from lms_desktop.school.messages.threads import ThreadPost, get_thread
-from lms_desktop.school.people.people import PersonAdd, Role, list_wrapped_keys
+from lms_desktop.school.people.people import PersonAdd, PersonKeysRow, Role, list_wrapped_keys
 from lms_desktop.school.people.recovery_kit import AdministratorAppoint
 from lms_desktop.school.records import RECORD_TYPES
 from lms_desktop.school.rules import COMMAND_SPECS, has_trait, select_int
@@ -76,6 +76,14 @@ class ArchivedSubmission:
     manifest: bytes
     details: AbandonedSubmission
     first_new_person: int = limits.MAX_NUMBER
+
+
+@dataclass(frozen=True, slots=True)
+class ArchivedKeys:
+    """A person's wrapped keys in an earlier epoch. `timestamp` is when they were registered (Unix ms)."""
+
+    row: PersonKeysRow
+    timestamp: int
 
 
 @dataclass(frozen=True)
@@ -143,6 +151,20 @@ def read_submissions(
 ) -> list[ArchivedSubmission]:
     """Like `read_orphans`, for the submissions that students made themselves."""
     return _read_archives(data_dir, cluster, _read_submissions, on_damage)
+
+
+def read_keys(data_dir: Path, cluster: ClusterInfo, person: int) -> list[ArchivedKeys]:
+    """Return a person's last wrapped keys in each readable archive, newest first. See `read_orphans`."""
+
+    def read(history: _AbandonedHistory) -> Iterator[ArchivedKeys]:
+        if person >= history.first_new_person:  # The number was someone else's in that history.
+            return
+        sql = "SELECT timestamp FROM school_person_keys WHERE person = ? AND key = ?"
+        for row in list_wrapped_keys(history.db, person):
+            yield ArchivedKeys(row, select_int(history.db, sql, (person, row.key)))
+
+    archived = _read_archives(data_dir, cluster, read, lambda _damage: None)
+    return sorted(archived, key=lambda keys: keys.timestamp, reverse=True)
 
 
 def _read_archives(

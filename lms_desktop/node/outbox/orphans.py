@@ -22,7 +22,7 @@ from lms_desktop.node.ledger.client_sessions import CommandKey, EntryOutcome
 from lms_desktop.node.ledger.erasure import referenced_blobs
 from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
 from lms_desktop.node.outbox.abandoned_work import AbandonedWork
-from lms_desktop.node.outbox.orphan_reader import MAX_ORPHANS, read_orphans, read_submissions
+from lms_desktop.node.outbox.orphan_reader import MAX_ORPHANS, read_keys, read_orphans, read_submissions
 from lms_desktop.node.outbox.orphan_status import (
     find_replacement,
     is_erased_since,
@@ -51,7 +51,7 @@ from lms_desktop.school.schema import Command, Trait, derive_record_id
 from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.wire import MAX_ARRAY_ITEMS, InvalidDataError, decode
+from lms_desktop.wire import MAX_ARRAY_ITEMS, InvalidDataError, decode, encode
 
 POLL_INTERVAL_S: Final = 1.0
 REQUEST_TIMEOUT_S: Final = 5.0
@@ -92,6 +92,7 @@ class OrphanTracker:
         )
         server.register(local.ListOrphans, lambda request: self._page(request.start))
         server.register(local.GetAbandonedSubmission, self._abandoned.get)
+        server.register(local.ListArchivedKeys, self._list_archived_keys)
         server.register(local.ListArchiveDamage, self._list_damage)
         server.register(local.CountOrphans, self._count)
         server.register(local.ReopenClientSession, self._reopen_client_session)
@@ -289,6 +290,19 @@ class OrphanTracker:
             else Orphan(*key, None, find_replacement(self._ledger.db, key[0], ref) or 0)
             for ref, key in islice(self._known.items(), start, start + ORPHANS_PER_PAGE)
         )
+
+    async def _list_archived_keys(self, request: local.ListArchivedKeys) -> tuple[bytes, ...]:
+        """Like the wrapped keys in the log, these need a passphrase. They never become valid again."""
+        self._require_loaded()
+        archived = await asyncio.to_thread(read_keys, self._me.folder, self._me.cluster, request.person)
+        db = self._ledger.db
+        known = {key.public for key in list_signing_keys(db, request.person)}
+        lost = {
+            keys.row.signing: encode(keys.row)
+            for keys in archived
+            if keys.row.signing not in known and not is_erased_since(db, (request.person,), keys.timestamp)
+        }
+        return tuple(lost.values())[: local.MAX_ARCHIVED_KEYS]
 
     def _list_damage(self, _request: local.ListArchiveDamage) -> tuple[local.ArchiveDamage, ...]:
         self._require_loaded()
