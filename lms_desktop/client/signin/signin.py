@@ -291,4 +291,5 @@ async def load_school(link: Link) -> School:
         rows[0].student_idle_minutes,
         rows[0].staff_idle_minutes,
         rows[0].keep_invitation_codes,
+        rows[0].epoch,
     )
