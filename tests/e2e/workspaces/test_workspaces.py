@@ -500,11 +500,15 @@ async def test_merged_work_can_be_restored_after_an_open_editor_overwrites_it(co
 async def test_changing_the_case_of_a_name_syncs_where_names_ignore_case(
     computers: Computers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    workspace, real_stat = await computers.open("1"), os.stat
+    def ignoring_case(lookup):
+        return lambda path, **flags: lookup(new if path == old else path, **flags)
+
+    workspace = await computers.open("1")
     old = workspace.folder.path / "main.py"
     new = old.rename(old.with_name("Main.py"))
     with monkeypatch.context() as patch:
-        patch.setattr(os, "stat", lambda path, **flags: real_stat(new if path == old else path, **flags))
+        patch.setattr(os, "stat", ignoring_case(os.stat))
+        patch.setattr(os, "lstat", ignoring_case(os.lstat))
         await save(workspace, {})
     assert workspace.unsynced == {}
     assert contents(await computers.open("2")) == {"Main.py": "start", "data.txt": "1 2 3"}

@@ -96,7 +96,7 @@ def test_smollm2_holds_a_conversation(
     cache: pytest.Cache, tmp_path: Path, is_gguf: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # This model's first answer strays from the passage, and a withheld answer starts no conversation.
-    monkeypatch.setattr(GroundingChecker, "check", lambda _self, _sentence: 1)
+    monkeypatch.setattr(GroundingChecker, "check", lambda _self, _sentence, _question: 1)
     active = install_smollm2(cache, tmp_path, is_gguf=is_gguf)
     model_store.set_conversations(tmp_path, enabled=True)
     course = tmp_path / "course"

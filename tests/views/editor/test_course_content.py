@@ -209,7 +209,7 @@ def test_a_50_megapixel_paste_and_a_dropped_document_lose_no_input(omar: Actor, 
         QPointF(700, 9_000),
         (Qt.DropAction.CopyAction, data, Qt.MouseButton.LeftButton, Qt.KeyboardModifier.NoModifier),
     )
-    for event in (QDragEnterEvent(point.toPoint(), *details), QDropEvent(point, *details)):
+    for event in (QDragEnterEvent(point, *details), QDropEvent(point, *details)):
         QApplication.sendEvent(editor.field.viewport(), event)
     omar.wait_for_text("notes.docx: This image is damaged")
     assert IMAGE_URL.sub("", editor.value()) == "Mine![]()![]()"
