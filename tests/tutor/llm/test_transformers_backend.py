@@ -95,7 +95,7 @@ def test_concurrent_streams_match_plain_generation(architecture: str, tmp_path: 
         "bos_token_id": 1,
         "eos_token_id": 2,
     }
-    if architecture not in ("GPT2LMHeadModel", "GPTNeoXForCausalLM"):
+    if architecture != "GPT2LMHeadModel":
         sizes["num_key_value_heads"] = 2
     if architecture in ("GemmaForCausalLM", "Qwen3ForCausalLM"):
         sizes["head_dim"] = 8
