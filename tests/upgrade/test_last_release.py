@@ -130,7 +130,12 @@ class Lesson:
         return node
 
     async def do_exercise(
-        self, staff_apps: LessonApps, staff_node: DemoNode, student_apps: LessonApps, student_node: DemoNode
+        self,
+        staff_apps: LessonApps,
+        staff_node: DemoNode,
+        student_apps: LessonApps,
+        student_node: DemoNode,
+        until: ItemState = ItemState.DURABLE,
     ) -> None:
         """Omar sets an exercise, Zofia submits it, and she sees the grade that he releases."""
         course = self.room.course
@@ -143,7 +148,7 @@ class Lesson:
         assignment = await staff_apps.publish_assignment(omar, course, f"Exercise {len(self.work)}")
         await student_apps.catch_up(zofia)
         await student_apps.browse(zofia, course)
-        await student_apps.submit(zofia, assignment, work.text)
+        await student_apps.submit(zofia, assignment, work.text, until)
         await staff_apps.catch_up(omar)
         await staff_apps.grade(omar, assignment, "zofia", points)
         await staff_apps.release(omar, assignment)
@@ -464,4 +469,5 @@ async def test_old_storage_computer_verifies_its_files_before_another_is_removed
         await eventually(lambda: read_chunks(waiting) == intact)
         await require_files_elsewhere(room.admin, overview, [target], lambda _done, _total: None)
         await remove_machine(room.admin, machine=target.machine)
-        await lesson.do_exercise(lesson.new, updated, lesson.old, waiting)
+        # Two storage computers are too few to make a submission durable.
+        await lesson.do_exercise(lesson.new, updated, lesson.old, waiting, ItemState.ACCEPTED)
