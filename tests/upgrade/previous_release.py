@@ -14,6 +14,8 @@ from tests.upgrade.next_release import INDEX, ROOT, edit_sources, replace_text
 
 PREVIOUS_VERSION: Final = "0.3.99"
 BUILD_FOLDER: Final = ROOT / "build" / "previous-release"
+ACCEPTS_TUTOR_ADDON: Final = replace_text("deb.py", ', "Conflicts": [OLD_ADDON], "Replaces": [OLD_ADDON]', "")
+"""Like 0.5.0, its Debian package can be installed beside the tutor add-on."""
 
 
 def _unpack() -> None:
@@ -31,6 +33,8 @@ def _unpack() -> None:
     archive.unlink()
     version = replace_text("__init__.py", f'"{__version__}"', f'"{PREVIOUS_VERSION}"')
     edit_sources(BUILD_FOLDER / "lms_desktop", (version, INDEX))
+    script = BUILD_FOLDER / "packaging" / ACCEPTS_TUTOR_ADDON.file
+    script.write_text(ACCEPTS_TUTOR_ADDON.apply(script.read_text("utf-8")), "utf-8")
     marker.touch()
 
 
