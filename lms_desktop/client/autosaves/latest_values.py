@@ -112,7 +112,7 @@ async def put_value(session: Session, value: LatestValue, *, wait_s: float = 3.0
 
 @dataclass(frozen=True, slots=True)
 class ReceivedValue:
-    """A value whose signature has been verified.
+    """A value from the replicas. Its signature has been verified, unless `read_unverified` returned it.
 
     Attributes:
         age_ms: The time since a storage node first received it, or any machine if no storage node has it. It
@@ -158,6 +158,20 @@ async def read_replicas(
         straggler_s: Once a storage node has answered, wait only this long for the other replicas. A computer
             that has just died is not known to be off for several seconds. Only for callers that read again.
     """
+    topics = [query.topic, QUARANTINE_PREFIX + query.topic] if with_quarantined else [query.topic]
+    candidates, is_complete = await _read_candidates(session, query, topics, thorough, straggler_s)
+    values = _newest_values(await _trusted_values(session, candidates))
+    return [received for received in values if received.value.topic in topics], is_complete
+
+
+async def read_unverified(session: Session, query: GetValues) -> list[ReceivedValue]:
+    """Return every version that the online replicas have. The caller must check signatures and erasures."""
+    return (await _read_candidates(session, query, [query.topic], thorough=False, straggler_s=None))[0]
+
+
+async def _read_candidates(
+    session: Session, query: GetValues, topics: list[str], thorough: bool, straggler_s: float | None
+) -> tuple[list[ReceivedValue], bool]:
     copies: dict[bytes, list[tuple[bool, ValueTimes]]] = defaultdict(list)
 
     async def read_replica(machine: int, is_storage_node: bool, topic: str) -> bool:
@@ -174,7 +188,6 @@ async def read_replicas(
                 request = replace(request, after=(last.subject, last.author, last.slot))
         return False
 
-    topics = [query.topic, QUARANTINE_PREFIX + query.topic] if with_quarantined else [query.topic]
     replicas = await session.link.call(ListValueReplicas(thorough))
     is_complete = False
 
@@ -200,8 +213,7 @@ async def read_replicas(
                 and query.author in (0, value.author)
             ):
                 candidates.append(_combine_copies(value, holders))
-    values = _newest_values(await _trusted_values(session, candidates))
-    return [received for received in values if received.value.topic in topics], is_complete
+    return candidates, is_complete
 
 
 async def _trusted_values(session: Session, candidates: list[ReceivedValue]) -> list[ReceivedValue]:

@@ -34,7 +34,7 @@ from lms_desktop.school.encrypted_items import EncryptedItem, ItemPlaintext
 from lms_desktop.school.workspaces.workspaces import MAX_RESTORED_KEYS, RestoredKeys
 from lms_desktop.trust.item_encryption import EncryptionContext, decrypt_item, unwrap_item_key
 from lms_desktop.trust.latest_value import KEEP_TTL_S, MAX_VALUE_BYTES, QUARANTINE_PREFIX, LatestValue
-from lms_desktop.trust.primitives import random_bytes
+from lms_desktop.trust.primitives import EncryptionKey, random_bytes
 from lms_desktop.wire import InvalidDataError, WireError, decode, encode
 
 WORKSPACE_TOPIC: Final = "workspace"
@@ -223,6 +223,15 @@ async def decrypt_saved(
                     await session.decryptor.require_current_app()
                 saved.unreadable.add(value.author)
     return saved
+
+
+def decrypt_with_key(key: EncryptionKey, row: AssignmentRow, kind: type[V], value: LatestValue) -> V:
+    """Decrypt a value with a key of its author that the session lacks. Raises `InvalidDataError`."""
+    context = _context(kind.TYPE, row.course, row.assignment, value.author)
+    item = decode(_EncryptedValue, value.ciphertext, limit=MAX_VALUE_BYTES)
+    wrapped = item.student.ciphertext if item.student else b""
+    item_key = unwrap_item_key(wrapped, key, item.commitment, context)
+    return decode(kind, decrypt_item(item_key, item.ciphertext, context), limit=MAX_VALUE_BYTES)
 
 
 async def _unwrap(session: Session, course: int, value: LatestValue, item: _EncryptedValue) -> bytes:

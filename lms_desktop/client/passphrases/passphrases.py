@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from lms_desktop.client.courses.key_rotation import rotate_exposed_keys
 from lms_desktop.client.errors import ClientError, InvalidInputError, SignInError
 from lms_desktop.client.keys.key_unlock import unwrap_keys
+from lms_desktop.client.recovery.lost_autosaves import recover_lost_autosaves
 from lms_desktop.client.recovery.lost_changes import count_lost_changes
 from lms_desktop.client.session import CommandRef, Role, Session
 from lms_desktop.client.signin.signin import sign_in
@@ -167,14 +168,15 @@ async def open_earlier_keys(session: Session, old_passphrase: str) -> PersonKeys
 async def recover_earlier_work(session: Session, keys: PersonKeys) -> int:
     """Reopen this computer's autosaves and edited files that earlier `keys` open, and return their number.
 
-    Submissions whose course key a restore has lost are sent again, and counted too.
+    Synced autosaves whose signing key a restore has lost, and submissions whose course key it has lost, are
+    sent again and counted too.
 
-    Unfinished submissions are left out, because they would be sent without review. So are workspaces, whose
-    folders change with a reset and which staff restore.
+    Unfinished submissions are left out, because they would be sent without review. So are the folders of
+    workspaces, which change with a reset and are restored from the synced state.
 
     Raises:
         FileWriteError: A file could not be restored.
-        ClientError: A submission could not be sent again.
+        ClientError: An autosave or a submission could not be sent again.
     """
     # The keys from a passphrase change that a restore has undone include the current ones.
     own_seeds = {key.seed for key in session.keys.decryption_keys}
@@ -184,4 +186,5 @@ async def recover_earlier_work(session: Session, keys: PersonKeys) -> int:
     )
     if other_keys:
         count += await asyncio.to_thread(working_copies.recover, session, other_keys)
+    count += await recover_lost_autosaves(session, keys)
     return count + await LostSubmissionMonitor(session).recover(keys)

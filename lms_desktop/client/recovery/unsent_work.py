@@ -26,6 +26,7 @@ from lms_desktop.client.quizzes.bank.import_export import export_questions
 from lms_desktop.client.recovery import held_changes, rejected_changes, restorer
 from lms_desktop.client.recovery.attachments import open_attachments, read_questions
 from lms_desktop.client.recovery.held_changes import HeldChange
+from lms_desktop.client.recovery.lost_autosaves import list_lost_autosaves
 from lms_desktop.client.recovery.lost_changes import LostChange, load_lost_changes
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import abandoned, working_copies
@@ -134,6 +135,7 @@ class UnsentWork:
             self._lost_changes(),
             self._held_changes(),
             self._lost_submissions(),
+            self._lost_autosaves(),
             self._missing_files(with_graded=True),
             self._rejections(),
             self._locked_work(),
@@ -143,7 +145,9 @@ class UnsentWork:
     async def load_warning(self) -> str:
         """Return a warning, once, about the losses of a restore that have no notice of their own, or ""."""
         missing_files = self._missing_files(with_graded=False)
-        items = await self._collect(self._damage(), self._lost_submissions(), missing_files)
+        items = await self._collect(
+            self._damage(), self._lost_submissions(), self._lost_autosaves(), missing_files
+        )
         new = [item for item in items if not (item.is_error or item.is_replaced or item.key in self._warned)]
         self._warned.update(item.key for item in new)
         names = dict.fromkeys(item.what for item in new)
@@ -234,6 +238,16 @@ class UnsentWork:
                 item.why += " " + _("Ask your instructor for another attempt.")
             await self._add_files(item, envelope, submission.course)
             yield item
+
+    async def _lost_autosaves(self) -> AsyncIterator[UnsentItem]:
+        why = _("The school was restored without your latest draft.")
+        why += " " + _("Enter the passphrase that you had at the time.")
+        now = await self._session.now_ms()
+        saves = sorted(await list_lost_autosaves(self._session), key=lambda lost: -lost.received.age_ms)
+        for lost in {each.row.assignment: each for each in saves}.values():  # the newest of each assignment
+            key = f"draft-{lost.received.value.signature[:8].hex()}"
+            when = now - lost.received.age_ms
+            yield UnsentItem(key, self._name, lost.row.content.title, when, _("Locked"), why, is_locked=True)
 
     async def _can_resend(self, envelope: Envelope, command: Submission) -> bool:
         """A replaced key may have been stolen, so the student must check the files that it signed."""

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from lms_desktop.node.latest_values.retention import is_erased
+from lms_desktop.node.latest_values.retention import is_abandoned, is_erased
 from lms_desktop.node.latest_values.store import ValueInfo, read_snapshot
 from lms_desktop.protocol.latest_values import MAX_BATCH_BYTES, MAX_BATCH_VALUES, TimedValue
 from lms_desktop.school.people.people import list_signing_keys_of
@@ -40,8 +40,13 @@ class ValueSnapshot:
         size = 0
         try:
             for raw, times in read_snapshot(data, cluster_id):
-                if (value := _parse_verified(raw, cluster_id, ledger)) is None:
+                try:
+                    value = LatestValue.parse(raw)
+                except WireError:
                     self.unreadable += 1
+                    continue
+                if not _is_verified(value, cluster_id, ledger):
+                    self.unreadable += not is_abandoned(ledger, cluster_id, value)
                 elif not is_erased(ledger, ValueInfo.of(value, times)):
                     self.blobs.update(value.blobs)
                     batch.append((raw, times))
@@ -74,10 +79,6 @@ def _memory_limit() -> int:
     return MAX_MEMORY_BYTES if free >= MIN_TEMPORARY_SPACE_BYTES else 0
 
 
-def _parse_verified(raw: bytes, cluster_id: bytes, ledger: sqlite3.Connection) -> LatestValue | None:
-    try:
-        value = LatestValue.parse(raw)
-    except WireError:
-        return None
+def _is_verified(value: LatestValue, cluster_id: bytes, ledger: sqlite3.Connection) -> bool:
     keys = list_signing_keys_of(ledger, (value.author,))
-    return value if any(value.verify(cluster_id, row.signing) for row in keys) else None
+    return any(value.verify(cluster_id, row.signing) for row in keys)

@@ -1,11 +1,16 @@
 """When a value must no longer be stored, copied or backed up. Unsubmitted work never expires."""
 
-from lms_desktop.node.latest_values.store import ValueInfo
+import asyncio
+
+from lms_desktop.node.latest_values.store import ValueInfo, ValueStore
 from lms_desktop.node.machine.retention_clock import RetentionClock
 from lms_desktop.school.audit.audit import list_last_erasures
+from lms_desktop.school.machines.lifecycle import list_epochs
+from lms_desktop.school.people.people import list_signing_keys_of
 from lms_desktop.school.quizzes.quizzes import is_attempt_submitted
+from lms_desktop.school.rules import select_int
 from lms_desktop.school.schema import Database
-from lms_desktop.trust.latest_value import KEEP_TTL_S
+from lms_desktop.trust.latest_value import KEEP_TTL_S, LatestValue
 
 
 def _is_unsubmitted_work(ledger: Database, info: ValueInfo) -> bool:
@@ -24,3 +29,31 @@ def is_erased(ledger: Database, info: ValueInfo) -> bool:
     """Return whether a value was written before an erasure of its author's data."""
     (erasure,) = list_last_erasures(ledger, (info.author,))
     return erasure.covers(info.log_time, info.erasure_stamp)
+
+
+def is_abandoned(ledger: Database, cluster_id: bytes, value: LatestValue) -> bool:
+    """Return whether a value was signed in a history that a repair set aside, with a key that was lost there.
+
+    No machine can verify it, so it is neither copied nor backed up. If it is work, it stays where it is until
+    its author unlocks it (`client.recovery.lost_autosaves`).
+    """
+    sql = """
+        SELECT count(*) FROM school_epochs e WHERE e.epoch > 1 AND ?1 < e.timestamp AND ?1 >= (
+            SELECT timestamp FROM school_audit WHERE position < e.position ORDER BY position DESC LIMIT 1)"""
+    if not select_int(ledger, sql, (value.log_time,)):
+        return False
+    keys = list_signing_keys_of(ledger, (value.author,))
+    return not any(value.verify(cluster_id, row.signing) for row in keys)
+
+
+async def list_abandoned_tombstones(
+    store: ValueStore, ledger: Database, cluster_id: bytes
+) -> list[ValueInfo]:
+    """Return the abandoned values that freed a slot. They would keep its earlier work from coming back."""
+    was_repaired = len(list_epochs(ledger)) > 1
+    abandoned = []
+    for value, times in await store.tombstones() if was_repaired else ():
+        if is_abandoned(ledger, cluster_id, value):
+            abandoned.append(ValueInfo.of(value, times))
+        await asyncio.sleep(0)
+    return abandoned

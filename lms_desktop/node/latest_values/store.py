@@ -55,6 +55,8 @@ CREATE INDEX latest_values_unconfirmed ON latest_values (subject, author) WHERE 
 MIGRATIONS: Final = (_VERSION_1, _CONFIRMATIONS)
 FILE_PATTERN: Final = "values-*.db"
 _VALUE_COLUMN: Final = 8
+_MAX_TOMBSTONE_BYTES: Final = 256
+"""A signature, a topic, a slot and ten numbers, each at its longest."""
 _KEY: Final = "(topic, subject, author, slot) = (?, ?, ?, ?)"
 _UPSERT: Final = """
 INSERT INTO latest_values VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
@@ -324,6 +326,11 @@ class ValueStore:
         """Return the other values that this machine answers for, or that have yet to be checked."""
         return await self._run(self._parse_all, "WHERE confirmation AND NOT is_local")
 
+    async def tombstones(self) -> list[tuple[LatestValue, ValueTimes]]:
+        """Return the values that have no content."""
+        small = await self._run(self._parse_all, f"WHERE length(value) <= {_MAX_TOMBSTONE_BYTES}")
+        return [(value, times) for value, times in small if not value.ciphertext]
+
     async def confirm_unchecked_copies(self) -> None:
         """Clear the marks of the unchecked values that were written on other machines."""
         sql = "SELECT topic, subject, author, slot FROM latest_values WHERE confirmation = 2 AND NOT is_local"
@@ -351,6 +358,10 @@ class ValueStore:
     async def delete(self, values: Sequence[ValueInfo]) -> None:
         """Overwrite these values on disk, unless they have been replaced since."""
         await self._run(self._delete, values)
+
+    def start_new_run(self) -> None:
+        """Have all values compared with those of the peers again."""
+        self.run = secrets.randbits(62)
 
     async def close(self) -> None:
         """Close the database. Values that were not acknowledged may be lost."""
@@ -435,7 +446,8 @@ class ValueStore:
     def _disconnect(self) -> None:
         if self._connection is not None:
             self._connection.close()
-            self._connection, self.run = None, secrets.randbits(62)
+            self._connection = None
+            self.start_new_run()
 
     def _info(self, key: ValueKey) -> ValueInfo | None:
         return self._by_author.get(key[2], {}).get(key)

@@ -1,4 +1,4 @@
-"""Resets a student of a one-computer classroom, and takes the school back to before that."""
+"""Resets a student of a classroom, and takes the school back to before that."""
 
 from pathlib import Path
 
@@ -17,8 +17,11 @@ async def reinvite_mia(room: Classroom) -> Session:
 
 
 async def go_back(room: Classroom, backups: Path, until_ms: int) -> None:
-    (node,) = room.school.nodes
+    node, *others = room.school.nodes
     kit = read_recovery_key(room.school.folder / "recovery-kit.pdf")
     keys = RepairKeys(kit, "ines", room.passphrase("ines"))
     await repair_school(node.link, keys, backups, until_ms=until_ms)
     await settle(node)
+    for other in others:
+        await repair_school(other.link, keys, choose=lambda history: history.epoch == 2)
+    await settle(node, *others)
