@@ -83,16 +83,17 @@ class CheckpointTracker:
 
     async def check(self) -> LedgerState:
         """Compare the local ledger with the highest position seen, and record it if it has advanced."""
-        status = await self._link.call(GetStatus())
-        self._checked_at = self._clock()
-        epoch = max((row.epoch for row in await self._link.query(list_epochs)), default=1)
-        self._epoch = epoch
-        self.state = await self._compare(epoch, status)
+        position, state = await self._read_ledger()
+        seen = self._highest_seen
+        if state is LedgerState.DIVERGED or (seen is not None and position.epoch > seen.epoch):
+            # A repair may have replaced the ledger between two of the requests.
+            position, state = await self._read_ledger()
+        self._epoch = position.epoch
+        self.state = state
         if self.state is not LedgerState.BEHIND:
             self._behind_since = None
         elif self._behind_since is None:
             self._behind_since = self._clock()
-        position = LedgerPosition(epoch, status.applied, status.head)
         if self.state is LedgerState.CURRENT and position != self._highest_seen:
             self._highest_seen = position
             if self._path is not None:
@@ -106,6 +107,12 @@ class CheckpointTracker:
         if item.code == Outcome.HEAD_MISMATCH and signed is not None and signed.epoch == self._epoch:
             self._forked_epoch = signed.epoch
             self.state = LedgerState.DIVERGED
+
+    async def _read_ledger(self) -> tuple[LedgerPosition, LedgerState]:
+        status = await self._link.call(GetStatus())
+        self._checked_at = self._clock()
+        epoch = max((row.epoch for row in await self._link.query(list_epochs)), default=1)
+        return LedgerPosition(epoch, status.applied, status.head), await self._compare(epoch, status)
 
     async def _compare(self, epoch: int, status: NodeStatus) -> LedgerState:
         seen = self._highest_seen

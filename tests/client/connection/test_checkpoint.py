@@ -1,6 +1,8 @@
 """Checkpoints detect a ledger that is older than, or forked from, one that the user has seen."""
 
+from itertools import chain, repeat
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
@@ -55,6 +57,20 @@ async def test_node_restart_between_requests_is_not_reported_as_a_fork(tmp_path:
     node = FakeNode(7)
     node.is_ready = False
     assert await check_ledger(node, tmp_path) is LedgerState.BEHIND
+
+
+@pytest.mark.parametrize("requests_before", [1, 2])
+@async_test
+async def test_a_repair_between_requests_is_not_reported_as_a_fork(tmp_path: Path, requests_before) -> None:
+    await check_ledger(FakeNode(5), tmp_path)
+    earlier = FakeNode(7)
+    repaired = FakeNode(9, epoch=2, salt=1)
+    nodes = chain([earlier] * requests_before, repeat(repaired))
+    link = SimpleNamespace(
+        call=lambda request: next(nodes).call(request), query=lambda query: next(nodes).query(query)
+    )
+    assert await check_ledger(link, tmp_path) is LedgerState.CURRENT
+    assert await check_ledger(repaired, tmp_path) is LedgerState.CURRENT
 
 
 @async_test

@@ -9,6 +9,7 @@ import zmq
 from msgspec.structs import replace
 
 from lms_desktop.node.errors import PeerError, PortInUseError
+from lms_desktop.node.machine.alarms import AlarmRegistry
 from lms_desktop.node.transport.authenticator import PEER_DOMAIN, AllowList
 from lms_desktop.node.transport.clients import BAD_RESPONSE
 from lms_desktop.node.transport.peer_transport import (
@@ -19,9 +20,11 @@ from lms_desktop.node.transport.peer_transport import (
     UNKNOWN_VERSION,
     WRONG_CLUSTER,
     WRONG_EPOCH,
+    DropMonitor,
     Sender,
 )
 from lms_desktop.node.transport.sockets import ConnectionLimits, bind_router, connect_dealer
+from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import TimeoutNow
 from lms_desktop.protocol.peers import ForwardedCommands, GetKnownBoot, GetSponsor, KnownBoot, Peer
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, Request
@@ -380,6 +383,27 @@ async def test_messages_from_other_cluster_or_epoch_are_dropped() -> None:
         assert not inbox.messages
         node2.set_header(cluster_id=TEST_CLUSTER_ID)
         await send_until_delivered(node2, node1, inbox, 2)
+
+
+@pytest.mark.parametrize("follower", [0, 1])
+@async_test
+async def test_another_epoch_is_no_longer_reported_once_the_computer_has_followed(follower) -> None:
+    async with connected_endpoints(1, 2) as endpoints:
+        node1, node2 = endpoints
+        inbox = Inbox(node1)
+        alarms = AlarmRegistry()
+        monitor = DropMonitor(node1.transport.dropped, alarms, str)
+        endpoints[1 - follower].set_header(epoch=1)
+        while not node1.transport.dropped[WRONG_EPOCH]:
+            node2.transport.send(1, TimeoutNow(1))
+            await asyncio.sleep(0.01)
+        monitor.tick()
+        assert Alarm.MESSAGES_DROPPED in alarms
+        endpoints[follower].set_header(epoch=1)
+        await send_until_delivered(node2, node1, inbox, 2)
+        monitor.tick()
+        assert not node1.transport.dropped[WRONG_EPOCH]
+        assert Alarm.MESSAGES_DROPPED not in alarms
 
 
 @async_test
