@@ -68,6 +68,16 @@ async def sign_in(school: DemoSchool, username: str, machine: DemoNode | None = 
     )
 
 
+async def wait_until_replicated(source: Session | DemoNode, target: Session | DemoNode) -> None:
+    """Wait until one computer has applied all that another has. A commit needs only a majority."""
+    applied = (await source.status()).applied
+
+    async def has_caught_up() -> bool:
+        return (await target.status()).applied >= applied
+
+    await eventually(has_caught_up, "the computer to catch up")
+
+
 async def create_classroom(school: DemoSchool, *, students: int = 1) -> Classroom:
     """Bootstrap the cluster and add the people, course and assignment."""
     admin = await school.create_cluster()
@@ -226,12 +236,7 @@ async def assert_submitted_once(
     saved = path.with_name("receipt.pdf")
     saved.write_bytes(await receipts.render_receipt_pdf(student, receipt=receipt))
     verifier, *_, own = lab.school.nodes
-    accepted = (await own.status()).applied
-
-    async def has_caught_up() -> bool:
-        return (await verifier.status()).applied >= accepted
-
-    await eventually(has_caught_up)  # The verifier may have been killed and still be catching up.
+    await wait_until_replicated(own, verifier)  # The verifier may have been killed and still be catching up.
     exit_status = await asyncio.to_thread(verify.main, [str(saved), "--data", str(verifier.data)])
     assert exit_status == verify.EXIT_VALID
 

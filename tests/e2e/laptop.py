@@ -12,7 +12,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
 from lms_desktop.protocol.local import CatchUp, ListOutbox, OfflineFiles
-from tests.e2e.lab import Classroom, sign_in
+from tests.e2e.lab import Classroom, sign_in, wait_until_replicated
 from tests.node.launcher import node_command
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
@@ -73,6 +73,7 @@ async def join_laptop(node: DemoNode, school: DemoSchool, admin: Session) -> Non
     await node.restart()
     file = await machines.create_provisioning_file(admin, destination=school.folder / "join.json")
     await setup.join_school(node.link, provisioning=file, timeout_s=WAIT_S)
+    await wait_until_replicated(admin, node)
 
 
 @contextmanager
