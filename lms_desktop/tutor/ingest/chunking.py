@@ -407,11 +407,13 @@ def _ends_with_heading(marked: str, sentences: Sequence[Span]) -> bool:
 
 
 def is_title(text: str) -> bool:
-    """Return whether layout text is at most two short lines, without a sentence or an equation."""
+    """Return whether layout text is at most two short lines, without a sentence, equation or point."""
     normalized = normalize_whitespace(text)
+    _first, *others = text.strip().split("\n")
     return (
         len(normalized) <= _MAX_TITLE_CHARS
-        and text.strip().count("\n") < 2
+        and len(others) < 2
+        and not any(_BULLET.match(line.lstrip()) for line in others)
         and not _STATEMENT.search(normalized)
     )
 

@@ -80,7 +80,7 @@ _NO_SUBTITLES_NOTE: Final = translatable("Upload it with subtitles so that the t
 _MAX_NAMES_PER_NOTE: Final = 5
 _TEXT_KEY_PREFIX: Final = b"f"
 _OCR_KEY_PREFIX: Final = b"p"
-_FORMAT_VERSION: Final = 13  # covers the schema, parsing and chunking; a mismatch forces a rebuild
+_FORMAT_VERSION: Final = 14  # covers the schema, parsing and chunking; a mismatch forces a rebuild
 _CORRUPTION_CODES: Final = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_ERROR})
 _SCHEMA: Final = """
 CREATE TABLE meta (

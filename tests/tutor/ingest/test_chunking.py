@@ -263,6 +263,11 @@ def test_bare_titles_are_skipped_but_short_statements_are_kept() -> None:
     assert [passage.page for passage in chunk_document(1, pages)] == [2, 3]
 
 
+def test_a_slide_with_one_short_point_is_kept() -> None:
+    pages = {1: "Cells", 2: "Mitochondria\n• Release energy from glucose", 3: "2. Plants\nPart two"}
+    assert [passage.page for passage in chunk_document(1, pages)] == [2]
+
+
 def test_passage_boundary_prefers_heading() -> None:
     prose = "Rivers carry sand and stones to the sea, year after year, and build new land.\n" * 10
     text = f"{prose}3.2 How deltas are made\n{prose}"
