@@ -20,6 +20,7 @@ from lms_desktop.client.submissions.submit import PreparedSubmission, empty_sele
 from lms_desktop.client.workspaces import import_export
 from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.client.workspaces.status_messages import describe_problems
+from lms_desktop.client.workspaces.storage import preview_files
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.screen.page import Page, Route
@@ -144,7 +145,11 @@ class WorkspacePanel(QWidget):
             on_click=lambda: WorkspaceFilesDialog(page, self.workspace).open(),
         )
         self._warning = Banner("", "warning", self._details)
-        review = button(_("Review ..."), "workspace.review", on_click=self._review_quarantined)
+        review = button(
+            _("Review ..."),
+            "workspace.review",
+            on_click=lambda: self._page.tasks.start(self._review_quarantined(), busy=review),
+        )
         self._quarantined = Banner("", "warning", review)
         self._queued = Banner()
         self._bar = named(QProgressBar(textVisible=False), "workspace.progress", _("Progress"))
@@ -339,13 +344,13 @@ class WorkspacePanel(QWidget):
         set_default_folder(self._page, self.workspace.folder.path)
         show_folder(self.workspace.folder.path)
 
-    def _review_quarantined(self) -> None:
+    async def _review_quarantined(self) -> None:
         workspace = self.workspace
         zone = self._page.session.zone
         lines = []
         for _received, state in workspace.quarantined:
             lines.append(_("Saved {time}").format(time=format_datetime(state.time, zone, now_ms())))
-            lines += [file.entry.name for file in state.files if not file.is_starter]
+            lines.append(await preview_files(self._page.session, state))
 
         async def resolve(*, keep: bool) -> None:
             await workspace.resolve_quarantined(keep=keep)

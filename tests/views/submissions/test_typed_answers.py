@@ -9,6 +9,8 @@ from PySide6.QtWidgets import QPlainTextEdit, QPushButton
 from lms_desktop.client.autosaves.latest_values import ValueWriter, put_value
 from lms_desktop.client.autosaves.synced_autosaves import encrypt_value
 from lms_desktop.client.courses import course
+from lms_desktop.client.files.blobs import upload_files
+from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.machines.machines import find_awaited_storage_node
@@ -18,7 +20,9 @@ from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.school.courses.assignments import RequiredFile, SubmissionType
 from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.records import blob_file_key
 from lms_desktop.school.submissions.submissions import list_assignment_submissions
+from lms_desktop.trust.item_encryption import generate_item_key
 from lms_desktop.trust.latest_value import KEEP_TTL_S
 from lms_desktop.trust.receipts import FileEntry
 from tests.e2e.lab import sign_in
@@ -153,15 +157,18 @@ def test_workspace_can_be_opened_after_the_assignment_asks_for_text(open_app: Op
     assert zofia.find("workspace.open").isEnabled()
 
 
-def test_student_reviews_saves_that_arrived_after_a_reset(open_app: OpenApp) -> None:
+def test_student_reviews_saves_that_arrived_after_a_reset(open_app: OpenApp, tmp_path) -> None:
     zofia = open_app("A").sign_in("zofia")
     assignment = start_typing(zofia)
     zofia.wait_for_text("Saved. You can continue on any computer.")
     session = zofia.window.session
     row = zofia.run(course.get_assignment(session, assignment))
-    file = WorkspaceFile(
-        FileEntry("notes.txt", 0, hashlib.sha256().digest()), (7, 1), now_ms(), None, bytes(32)
-    )
+    notes = tmp_path / "notes.txt"
+    notes.write_bytes(b"Saturn has rings.")
+    entry = FileEntry("notes.txt", 17, hashlib.sha256(notes.read_bytes()).digest())
+    key = generate_item_key()
+    upload = upload_files(session.link, [CheckedFile(bytes(notes), entry)], key=blob_file_key(key))
+    file = WorkspaceFile(entry, (7, 1), now_ms(), zofia.run(upload), key)
     for content in (TypedAnswer("Jupiter", ((7, 1),)), WorkspaceState().advance([file], (7, 1), now_ms())):
         writer = ValueWriter(session=session, topic=content.TYPE, subject=assignment, ttl_s=KEEP_TTL_S)
         value = zofia.run(writer.sign(zofia.run(encrypt_value(session, row, content))))
@@ -175,7 +182,8 @@ def test_student_reviews_saves_that_arrived_after_a_reset(open_app: OpenApp) -> 
     assert zofia.find("submission.answer").property("plainText") == f"Mars and Venus{DIVIDER}Jupiter"
     zofia.wait_for_text("Files saved with your old passphrase")
     zofia.press("workspace.review")
-    assert "notes.txt" in zofia.dialog("quarantine").findChildren(QPlainTextEdit)[0].toPlainText()
+    preview = zofia.dialog("quarantine").findChildren(QPlainTextEdit)[0].toPlainText()
+    assert "notes.txt\nSaturn has rings." in preview
     zofia.press("quarantine.delete")
     zofia.wait_until(lambda: "old passphrase" not in zofia.visible_text(zofia.page))
 
