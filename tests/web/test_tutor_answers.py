@@ -46,6 +46,7 @@ def test_no_answer_is_said_above_the_closest_passage_and_offers_the_instructor()
     answer = render_exchange(states()["no_answer"], 7, "7/0", 0)
     assert "Closest passage in the course" in answer.text.partition("I found no answer in the course.")[2]
     assert "is not shown" not in answer.text
+    assert "The answer is complete" not in answer.text
     assert texts(answer, "button") == ["Ask the instructor"]
 
 

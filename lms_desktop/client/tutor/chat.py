@@ -163,6 +163,15 @@ class ExchangeState:
         return bool(self.help_text) and self.status is AnswerStatus.DECLINED
 
     @property
+    def ending(self) -> str:
+        """What a screen reader says when the exchange has ended."""
+        if self.failure_message:
+            return self.failure_message
+        if self.has_no_answer or self.status in (AnswerStatus.DECLINED, AnswerStatus.BORDERLINE):
+            return self.reason
+        return _("The answer is complete")
+
+    @property
     def can_confirm(self) -> bool:
         """Whether to offer "Answer anyway", because that would show more than the closest match."""
         return self.status is AnswerStatus.BORDERLINE and self.reason_code != RelevanceReason.ONLY_MATCH

@@ -25,7 +25,7 @@ from lms_desktop.client.tutor import tutor as api
 from lms_desktop.client.tutor import tutor_settings as settings_api
 from lms_desktop.client.tutor.chat import ExchangeState
 from lms_desktop.client.tutor.conversations import Conversation
-from lms_desktop.client.tutor.exchanges import AnswerStatus, Exchange
+from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.client.tutor.practice_results import send_results
 from lms_desktop.client.tutor.self_check import SelfCheck, Topic, question_text
 from lms_desktop.client.tutor.study import Suggestion, list_study_materials, suggest_questions
@@ -462,10 +462,7 @@ class TutorChatPage(Page):
                 len(current.sources),
             ).format(count=len(current.sources))
         elif previous is not None and previous.is_running and not current.is_running:
-            declined = current.status in (AnswerStatus.DECLINED, AnswerStatus.BORDERLINE)
-            announcement = current.failure_message or (
-                current.reason if declined or current.has_no_answer else _(answer_labels.ANSWER_COMPLETE)
-            )
+            announcement = current.ending
         if announcement:
             announce(self, announcement)
 

@@ -337,7 +337,7 @@ def render_exchange(state: ExchangeState, course: int, topic: str, index: int) -
         compose = call("messages.compose", topic=topic, text=state.question)
         actions.append(button(_(answer_labels.ASK_INSTRUCTOR), compose))
     unsaved = state.save_error and answer_labels.describe_save_error(state.save_error)
-    ending = state.problem or state.failure_message or _(answer_labels.ANSWER_COMPLETE)
+    ending = state.problem or ("" if state.hides_refusal else state.ending)
     is_long = len(state.question) > _LONG_QUESTION_CHARS or state.question.count("\n") > _LONG_QUESTION_LINES
     reveals_answer = state.is_running and is_long and not state.help_text
     return h(
