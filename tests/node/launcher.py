@@ -15,6 +15,7 @@ import msgspec
 from lms_desktop import wire
 from lms_desktop.cli.node import parse_options
 from lms_desktop.node import node, service
+from lms_desktop.node.automatic_eraser import AutomaticEraser
 from lms_desktop.node.machine import identity, runtime
 from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
 from lms_desktop.node.machine.timeouts import Timeouts
@@ -42,6 +43,7 @@ class Settings(msgspec.Struct, omit_defaults=True):
             folder, with the trace point, the number of hits to skip, comma-separated process IDs and a signal
             name. The file is deleted before the first signal is sent.
         tutor_worker: Start the tutor's worker when it is needed, for example to index a new material.
+        automatic_purges: Erase what is due, such as the rest of an erased person's content, within a second.
         check_at_once: Run the recurring checks that are due without the usual delays.
     """
 
@@ -56,6 +58,7 @@ class Settings(msgspec.Struct, omit_defaults=True):
     refuse_connections: bool = False
     inject_faults: bool = False
     tutor_worker: bool = True
+    automatic_purges: bool = True
     check_at_once: bool = False
 
 
@@ -140,6 +143,8 @@ def main(settings: Settings, arguments: list[str]) -> int:
         vars(peer_transport).update(RouterSocket=_hidden_listener)
     if not settings.tutor_worker:
         TutorService._update_desired_worker = lambda self: None  # type: ignore[method-assign]
+    if not settings.automatic_purges:
+        AutomaticEraser.tick = lambda self: None  # type: ignore[method-assign]
     if settings.inject_faults:
         data = Path(arguments[arguments.index("--data") + 1])
         options = replace(options, trace=_fault_injector(data.parent / TRIGGER_FILE))

@@ -277,6 +277,7 @@ async def test_work_of_an_unchosen_history_is_listed_and_backed_up_until_it_is_r
 @pytest.mark.parametrize("source", ["stick", "computer"])
 @async_test
 async def test_an_erasure_past_a_gap_is_repeated(two: Drill, tmp_path: Path, source: str) -> None:
+    two.nodes["A"].command = node_command(automatic_purges=False)  # One would erase the entry to be damaged.
     first, second = await two.turn_on("AB")
     await settle(first, second)
     admin = await session_at(two.school, first, "ines")
@@ -294,6 +295,10 @@ async def test_an_erasure_past_a_gap_is_repeated(two: Drill, tmp_path: Path, sou
     (node,) = await two.turn_on("N" if source == "stick" else "A")
     summary = await repair_school(node.link, two.kit, tmp_path / "late", two.sticks[0], lost="AB")
     assert "will be erased again: 1." in " ".join(summary.warnings)
+    node.stop()
+    node.command = node_command()
+    await node.restart()
+    await settle(node)
     student = await session_at(two.school, node, "mia")
 
     async def is_erased() -> bool:
