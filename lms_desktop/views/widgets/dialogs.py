@@ -62,7 +62,9 @@ EDIT_SIGNALS = (
     (QAbstractSpinBox, "editingFinished"),
     (QComboBox, "activated"),
     (QListWidget, "itemChanged"),
-    (QAbstractButton, "pressed"),  # fires before the button's action, which may report a new error
+    # This fires before the button's action, which may report a new error. With "pressed", the form would
+    # move from under the pointer, and the click would be lost.
+    (QAbstractButton, "released"),
 )
 """The signal that each type of input widget emits when it is edited."""
 _CONNECTED_PROPERTY = "clears_form_error"

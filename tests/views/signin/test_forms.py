@@ -243,6 +243,17 @@ def test_repair_is_offered_only_after_a_fault_or_a_request_for_help(show_view) -
     assert repair.isVisible()
 
 
+def test_a_button_stays_under_the_pointer_while_a_message_is_shown(show_view, qtbot) -> None:
+    view = show_view(SignInView())
+    find(view, "signin.forgot").click()
+    repair = find(view, "signin.repair")
+    QTest.mousePress(repair, Qt.MouseButton.LeftButton)
+    assert view.problem.isVisible(), "hiding it would move the button, and lose the click"
+    with qtbot.waitSignal(view.repair_chosen):
+        QTest.mouseRelease(repair, Qt.MouseButton.LeftButton)
+    assert not view.problem.isVisible()
+
+
 def test_undo_does_not_bring_back_what_the_last_person_typed(show_view) -> None:
     view = show_view(SignInView())
     view.show_passphrase.setChecked(True)
