@@ -113,7 +113,7 @@ class UnsentWorkDialog(Dialog):
         row = wrap_layout(hbox(self._passphrase, self._unlock))
         row.setFocusProxy(self._passphrase)
         hint = _(
-            "Unlock work only if you used this computer yourself: anyone who knew that passphrase could have "
+            "Unlock work only if you remember doing it: anyone who knew that passphrase could have "
             "written it. Submissions that your instructor can no longer open are sent again."
         )
         return form_field(_("Old &passphrase"), row, hint)
