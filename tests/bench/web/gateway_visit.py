@@ -1,6 +1,7 @@
 """What the web page costs a phone, summed over all of Chromium's processes.
 
 - `first_visit_cpu_s`: from opening a pairing link until To do shows what is due.
+- `first_visit_mb`: the bodies of its responses as they were sent, until the page works offline.
 - `returning_visit_cpu_s`: from opening the page again until it shows what is due, possibly as stored.
 - `fresh_visit_cpu_s`: in that visit, until the list has been read from the school.
 - `photos_mib`, `photos_peak_mib`: the resident memory that taking five 12-megapixel photos adds.
@@ -17,7 +18,7 @@ from pathlib import Path
 
 import psutil
 from PIL import Image
-from playwright.async_api import Page, expect
+from playwright.async_api import Page, Request, expect
 
 from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.gateway.site import prepare_site
@@ -57,12 +58,14 @@ async def _steps(folder: Path, visits: int) -> AsyncGenerator[dict[str, float], 
         with GatewayProcess(classroom.school.nodes[0].data, site) as gateway:
             await enable_gateway(classroom.admin, gateway.url)
             page = await phone.new_page()
+            requests: list[Request] = []
+            phone.on("requestfinished", lambda request: requests.append(request))
             yield {}
             first, _fresh = await _visit(
                 page, (await offer_pairing(classroom.students[0], label="Phone")).url
             )
             await wait_until_cached(page)
-            yield {"first_visit_cpu_s": first}
+            yield {"first_visit_cpu_s": first, "first_visit_mb": await _received_bytes(requests) / 1e6}
             for _number in range(visits):
                 await page.close()
                 page = await phone.new_page()
@@ -81,6 +84,14 @@ async def _visit(page: Page, url: str) -> tuple[float, float]:
     shown = _cpu_since(before)
     await page.locator("#screen > :not([data-stored])").get_by_test_id("due").wait_for()
     return shown, _cpu_since(before)
+
+
+async def _received_bytes(requests: list[Request]) -> int:
+    """A file that the service worker fetches for the page is reported twice."""
+    largest: defaultdict[str, int] = defaultdict(int)
+    for request in requests.copy():
+        largest[request.url] = max(largest[request.url], (await request.sizes())["responseBodySize"])
+    return sum(largest.values())
 
 
 async def _take_photos(page: Page, photos: list[Path]) -> dict[str, float]:
