@@ -9,16 +9,19 @@ import asyncio
 import contextlib
 from dataclasses import dataclass, field
 
+from lms_desktop.client.autosaves.synced_autosaves import WORKSPACE_TOPIC, AutosaveSlot, decrypt_with_key
 from lms_desktop.client.courses.key_rotation import rotate_exposed_keys
 from lms_desktop.client.errors import ClientError, InvalidInputError, SignInError
 from lms_desktop.client.keys.key_unlock import unwrap_keys
-from lms_desktop.client.recovery.lost_autosaves import recover_lost_autosaves
+from lms_desktop.client.recovery.lost_autosaves import list_lost_autosaves
 from lms_desktop.client.recovery.lost_changes import count_lost_changes
 from lms_desktop.client.session import CommandRef, Role, Session
 from lms_desktop.client.signin.signin import sign_in
 from lms_desktop.client.submissions import abandoned, working_copies
+from lms_desktop.client.submissions.answer_autosaves import TypedAnswer
 from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor
 from lms_desktop.client.submissions.submit import UPLOAD_KEY_PREFIX
+from lms_desktop.client.workspaces.state import WorkspaceState
 from lms_desktop.client.workspaces.workspace import AUTOSAVE_PREFIX
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState
@@ -34,6 +37,9 @@ from lms_desktop.trust.keyring import (
 from lms_desktop.trust.statements import (
     passphrase_change_statement,
 )
+from lms_desktop.wire import InvalidDataError
+
+_SAVE_WAIT_S = 10.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -186,5 +192,23 @@ async def recover_earlier_work(session: Session, keys: PersonKeys) -> int:
     )
     if other_keys:
         count += await asyncio.to_thread(working_copies.recover, session, other_keys)
-    count += await recover_lost_autosaves(session, keys)
+    count += await _recover_lost_autosaves(session, keys)
     return count + await LostSubmissionMonitor(session).recover(keys)
+
+
+async def _recover_lost_autosaves(session: Session, keys: PersonKeys) -> int:
+    """Save again those that `keys` open, and return their number. Each stays lost until it is durable."""
+    count = 0
+    for lost in await list_lost_autosaves(session):
+        value = lost.received.value
+        kind: type[WorkspaceState | TypedAnswer]
+        kind = WorkspaceState if value.topic == WORKSPACE_TOPIC else TypedAnswer
+        for key in keys.decryption_keys:
+            with contextlib.suppress(InvalidDataError):  # It belongs to another key.
+                content = decrypt_with_key(key, lost.row, kind, value)
+                blobs = content.blobs if isinstance(content, WorkspaceState) else None
+                slot = AutosaveSlot(session)
+                slot.supersede([value])
+                await slot.save(lost.row, content, _SAVE_WAIT_S, blobs)
+                count += 1
+    return count

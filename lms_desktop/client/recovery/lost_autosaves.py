@@ -2,30 +2,22 @@
 
 The value stores outlive a repair, but readers ignore these values, because the ledger does not know their
 signer. The archived keys show that they are hers. Once she enters the passphrase of those keys, the app saves
-the work again under her current ones, and it is merged like work from another computer.
+the work again under her current ones (`passphrases.recover_earlier_work`), and it is merged like work from
+another computer.
 """
 
 import asyncio
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass
-from typing import Final
 
 from lms_desktop.client.autosaves.latest_values import ReceivedValue, read_unverified, verified_values
-from lms_desktop.client.autosaves.synced_autosaves import AutosaveSlot, decrypt_with_key, own_erasure
+from lms_desktop.client.autosaves.synced_autosaves import TYPED_ANSWER_TOPIC, WORKSPACE_TOPIC, own_erasure
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.abandoned import list_archived_keys
-from lms_desktop.client.submissions.answer_autosaves import TypedAnswer
-from lms_desktop.client.workspaces.state import WorkspaceState
 from lms_desktop.protocol.latest_values import GetValues
 from lms_desktop.school.courses.assignments import AssignmentRow, get_assignment
 from lms_desktop.school.people.people import PersonKeysRow
-from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.latest_value import LatestValue
-from lms_desktop.wire import InvalidDataError
-
-_KINDS: Final[tuple[type[TypedAnswer | WorkspaceState], ...]] = (TypedAnswer, WorkspaceState)
-_SAVE_WAIT_S: Final = 10.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +25,6 @@ class LostAutosave:
     """One value, and the assignment that it belongs to."""
 
     row: AssignmentRow
-    kind: type[TypedAnswer | WorkspaceState]
     received: ReceivedValue
 
 
@@ -43,11 +34,11 @@ async def list_lost_autosaves(session: Session) -> list[LostAutosave]:
     if not archived:
         return []
     lost = []
-    for kind in _KINDS:
-        for received in await _read_signed_by(session, kind.TYPE, archived):
+    for topic in (TYPED_ANSWER_TOPIC, WORKSPACE_TOPIC):
+        for received in await _read_signed_by(session, topic, archived):
             # An assignment that was lost too has no row until staff restore it.
             rows = await session.query(get_assignment, received.value.subject)
-            lost += [LostAutosave(row, kind, received) for row in rows]
+            lost += [LostAutosave(row, received) for row in rows]
     return lost
 
 
@@ -72,25 +63,3 @@ async def _read_signed_by(
         and received.value.is_work
         and not erasure.covers(received.value.log_time, received.value.erasure_stamp)
     ]
-
-
-async def recover_lost_autosaves(session: Session, keys: PersonKeys) -> int:
-    """Save again the lost autosaves that `keys` open, and return their number.
-
-    Each stays listed until its copy is durable.
-
-    Raises:
-        ClientError: A copy could not be saved.
-    """
-    count = 0
-    for lost in await list_lost_autosaves(session):
-        value = lost.received.value
-        for key in keys.decryption_keys:
-            with suppress(InvalidDataError):  # It belongs to another key.
-                content = decrypt_with_key(key, lost.row, lost.kind, value)
-                blobs = content.blobs if isinstance(content, WorkspaceState) else None
-                slot = AutosaveSlot(session)
-                slot.supersede([value])
-                await slot.save(lost.row, content, _SAVE_WAIT_S, blobs)
-                count += 1
-    return count
