@@ -90,6 +90,7 @@ class UnconfirmedValues:
             self._recheck = asyncio.create_task(self._forget_confirmations())
 
     async def _forget_confirmations(self) -> None:
+        self.replicator.ignore_answers_in_flight()
         try:
             for info in await self._store.unconfirm_work():
                 self.replicator.discard(info.key, info.version)  # It would not ask the same nodes again.

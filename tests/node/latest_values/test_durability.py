@@ -20,7 +20,7 @@ from lms_desktop.node.latest_values.unconfirmed import GRACE_MS
 from lms_desktop.node.machine.retention_clock import RetentionClock
 from lms_desktop.node.machine.runtime import Clock
 from lms_desktop.protocol.alarms import Alarm
-from lms_desktop.protocol.latest_values import GetValues, PutStatus, PutValue, ValueAck
+from lms_desktop.protocol.latest_values import GetValues, PutStatus, PutValue, ReplicateValues, ValueAck
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.people.people import PersonSetActive
 from lms_desktop.school.quizzes.quizzes import AttemptStart
@@ -353,6 +353,28 @@ def test_confirmed_values_count_again_once_a_restore_has_left_the_workstation_ou
     assert count_unconfirmed(network.store_path(5)) == 1, "a reset must refuse"
     network.replies = {3: None}
     network.wait_for_unconfirmed(5, 0)
+
+
+def test_a_confirmation_that_was_on_its_way_does_not_outlast_being_left_out(network: Network) -> None:
+    network.start(5)
+    service = network.services[5]
+    may_answer = asyncio.Event()
+    has_answered = asyncio.Event()
+
+    async def answer_late(_sender, message):
+        await may_answer.wait()
+        has_answered.set()
+        return (PutStatus.STORED,) * len(message.values)
+
+    network.handlers[2][ReplicateValues] = answer_late
+    network.replies = {3: None}
+    assert network.put(5, ttl_s=KEEP_TTL_S).durable
+    network.replies = dict(STORAGE_OFF)
+    network.alarms.add(Alarm.NEWER_RECORDS)
+    network.run(eventually(lambda: service.tick() or service.unconfirmed_count()))
+    may_answer.set()
+    network.run(has_answered.wait())
+    assert service.unconfirmed_count() == 1
 
 
 def test_save_that_is_repeated_after_a_restart_still_gets_a_second_copy(network: Network) -> None:
