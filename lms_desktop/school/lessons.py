@@ -30,7 +30,7 @@ from lms_desktop.school.records import (
 )
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.schema import Database, Timestamp
-from lms_desktop.wire import Count, Record
+from lms_desktop.wire import Count, Record, Since
 
 MAX_POLLS: Final = 20_000
 MAX_DELAY_MS: Final = 5 * 60_000
@@ -45,7 +45,11 @@ def answer_slot(course: int) -> bytes:
 
 
 class ShownItem(RecordContent):
-    """The item of the plan that the class should open, or 0 for none."""
+    """The item of the plan that the class should open, or 0 for none.
+
+    Attributes:
+        earlier_work: The ID of the last assignment or quiz that the lesson showed before it, or 0.
+    """
 
     TYPE = "shown-item"
     EDITABLE = False
@@ -61,6 +65,7 @@ class ShownItem(RecordContent):
 
     plan_id: Count
     shown_at: Timestamp
+    earlier_work: Annotated[Count, Since(4)] = 0
 
 
 class PollState(IntEnum):

@@ -13,6 +13,7 @@ from lms_desktop.client.courses.plan import Plan, PlanItem, load_published_plan
 from lms_desktop.client.records import open_records, read_blob
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import N_, _
+from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.lessons import (
     LessonPoll,
     PollState,
@@ -110,12 +111,14 @@ class LessonStep:
     Attributes:
         plan: The published plan. It is loaded only if an item is shown.
         expires_at: When part of the step disappears by itself (Unix ms), or None if it is empty.
+        last_work: The ID of the assignment or quiz that is shown or was shown last, or 0.
     """
 
     poll: Poll | None = None
     item: PlanItem | None = None
     plan: Plan | None = None
     expires_at: int | None = None
+    last_work: int = 0
 
 
 async def load_step(session: Session, course: int) -> LessonStep:
@@ -141,6 +144,7 @@ async def _open_step(session: Session, rows: Sequence[RecordRow], now: int) -> L
     poll = None
     item = None
     plan = None
+    last_work = 0
     expiries = []
     for record in await open_records(
         session, LessonPoll, [row for row in rows if row.type == LessonPoll.TYPE]
@@ -151,12 +155,15 @@ async def _open_step(session: Session, rows: Sequence[RecordRow], now: int) -> L
             expiries.append(expires_at)
     for shown in await open_records(session, ShownItem, [row for row in rows if row.type == ShownItem.TYPE]):
         expires_at = min(shown.content.shown_at, shown.row.timestamp) + ITEM_LIFETIME_MS
+        last_work = shown.content.earlier_work
         if now < expires_at and shown.content.plan_id:
             # The title comes from the reader's own plan, which omits work that is not assigned to them.
             plan = await load_published_plan(session, await get_course(session, shown.row.course))
             if (item := plan.find(shown.content.plan_id)) is not None:
                 expiries.append(expires_at)
-    return LessonStep(poll, item, plan, min(expiries, default=None))
+    if item is not None and item.kind in (ItemKind.ASSIGNMENT, ItemKind.QUIZ):
+        last_work = item.record
+    return LessonStep(poll, item, plan, min(expiries, default=None), last_work)
 
 
 async def load_images(session: Session, poll: Poll) -> tuple[ItemImage, ...]:

@@ -14,7 +14,7 @@ from lms_desktop.assessment.items import AnyBody
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.lessons.answers import AnswerCollector, poll_time
 from lms_desktop.client.lessons.questions import PollQuestion, choice_key
-from lms_desktop.client.lessons.steps import Poll, is_correct
+from lms_desktop.client.lessons.steps import Poll, is_correct, load_step
 from lms_desktop.client.lessons.totals import PollResult, count_answers
 from lms_desktop.client.records import load_records, open_records, save_record, upload_blob
 from lms_desktop.client.session import Session, WriteResult
@@ -122,7 +122,11 @@ class PollCounter:
 
 async def show_item(session: Session, course: int, plan_id: int) -> WriteResult:
     """Put a published item of the plan in every student's bar, or take it down if `plan_id` is 0."""
-    return await save_record(session, ShownItem(plan_id, await session.now_ms()), course=course)
+    step = await load_step(session, course)
+    shown = ShownItem(plan_id, await session.now_ms(), step.last_work)
+    if not session.supports(shown):
+        shown = replace(shown, earlier_work=0)
+    return await save_record(session, shown, course=course)
 
 
 async def ask(session: Session, course: int, question: PollQuestion) -> WriteResult:
