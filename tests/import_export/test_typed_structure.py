@@ -359,3 +359,35 @@ def test_a_stated_key_wins_whatever_code_the_question_has(code: str, key: str) -
     (part,) = questions(f"1. What does this give?\n{code}\nA. One\n{key}")
     assert part.settings.key == {1}
     assert "Check that the text does not include another question." in part.notes
+
+
+LISTINGS = {
+    "SQL": "SELECT name\nFROM pupils\nWHERE age > 12",
+    "pseudocode": "Set x to 3\nRepeat 4 times\nAdd 1 to x\nOutput x",
+    "assembly": "section .text\nmov eax, 1\nret",
+    "comments": "# count\nx = 3\n\n# show\nprint(x)",
+    "a variable named answer": "a = 2\nanswer = a\nprint(answer)",
+    "Pascal": "N := 2;\nAnswer := N;\nWriteLn(N);",
+    "JavaScript": "const o = {\n  answer: 42,\n  feedback: 'x'\n}",
+    "YAML": "---\nname: test\nkeys:\n  - x\n  - y",
+    "output": "print(rows)\n*\n***\n*****",
+}
+
+
+@pytest.mark.parametrize("number", ["", "1. "])
+@pytest.mark.parametrize("key", ["B. Two\nAnswer: B", "**B. Two**", "B. Two ✓"])
+@pytest.mark.parametrize("listing", LISTINGS)
+def test_a_listing_in_any_language_stays_whole_and_keeps_its_key(listing: str, key: str, number: str) -> None:
+    (part,) = read_typed_test(f"{number}What does this give?\n{LISTINGS[listing]}\nA. One\n{key}")
+    assert (part.options, part.settings.key) == (("One", "Two"), frozenset({1}))
+    assert part.text.replace("\\", "").replace("&#160;", "").split()[4:] == LISTINGS[listing].split()
+
+
+@pytest.mark.parametrize("answer", ["Answer: Paris\nIt has\na) a river\nb) a tower", "answer: Paris\nWhy?"])
+def test_a_written_answer_is_not_a_listing(answer: str) -> None:
+    assert "Paris" not in questions(f"1. Which city?\n{answer}")[0].text
+
+
+def test_a_listing_that_may_be_an_answer_is_pointed_out() -> None:
+    (part,) = questions("1. Which city?\nanswer: Paris\nPick one.\nA. One\nB. Two\nanswer: B")
+    assert any("does not include the answer" in note for note in part.notes)

@@ -4,7 +4,7 @@
 2. `labels` recognises what each line starts with: a number, an option's letter or "Answer:".
 3. `numbering` decides, for the whole test, which numbers start questions.
 4. `structure` groups the lines into questions, answer lists and unused text. No line is dropped.
-   It asks `unlabelled` for options that have no letters.
+   It asks `listings` for the lines of programs, and `unlabelled` for options that have no letters.
 5. `keys` finds the keys that the text states. A key that is unclear or contradicted is left to the teacher.
 6. `items` builds the questions. Start with `items.read_typed_test`.
 

@@ -147,12 +147,20 @@ class KeyFinder:
         marks = list(self._marks(question))
         if question.is_split_uncertain:
             # A key that names a lettered option is right, whatever the lines above the options are.
-            is_doubtful = not (is_stated and question.has_lettered_options)
+            # So is a mark on one, unless those lines have the mark of an earlier question's key.
+            is_marked = bool(marks) and not self._has_marked_text(question)
+            is_doubtful = not ((is_stated or is_marked) and question.has_lettered_options)
         else:
             is_doubtful = bool(marks) and has_stray_options(question)
         if is_doubtful:
             yield StatedKey(origin=_("Some options may not have been recognised"))
         yield from marks
+
+    def _has_marked_text(self, question: QuestionSegment) -> bool:
+        """Return whether a line below the question's first is marked as this test marks its keys."""
+        lines = [line for line in question.stem[1:] if line.text.strip()]
+        has_style = any(_share([line], style) > 0.5 for line in lines for style in self._styles)
+        return has_style or has_verdict(lines)
 
     def _marks(self, question: QuestionSegment) -> Iterator[StatedKey]:
         ticked = frozenset(index for index, option in enumerate(question.options) if _is_ticked(option))

@@ -16,6 +16,7 @@ from lms_desktop.import_export.questions.typed.labels import (
     without_caption,
 )
 from lms_desktop.import_export.questions.typed.lines import OBJECT, TypedLine
+from lms_desktop.import_export.questions.typed.listings import unlabel_listings
 from lms_desktop.import_export.questions.typed.numbering import resolve_numbers
 from lms_desktop.import_export.questions.typed.unlabelled import is_prose, read_option_table, split_options
 
@@ -84,6 +85,7 @@ def look_like_parts(options: Sequence[TypedOption]) -> bool:
 
 def find_segments(rows: Sequence[LabelledLine]) -> list[Segment]:
     """Return segments that hold each of the rows once, in order."""
+    rows = unlabel_listings(rows, _find_option_lists(rows).values())
     segments = _Segmenter(resolve_numbers(rows)).read()
     if all(type(segment) is Segment for segment in segments):
         unlabelled = _Segmenter(_mark_unlabelled_questions(rows)).read()
@@ -192,9 +194,12 @@ class _Segmenter:
         end = self._skip_text(start + 1)
         if self._kind(start) is LineKind.HEADING and end > start + 1 and not self._rows[start + 1].line.block:
             return False
-        for index in range(start + 1, end):
-            texts = self._rows[index - 1].line.text, self._rows[index].line.text
-            if self._rows[index].line.follows_gap and OBJECT not in texts and not _BULLET.match(texts[1]):
+        asks = self._rows[start].line.text.endswith("?")
+        for above, row in pairwise(self._rows[start:end]):
+            line = row.line
+            is_listing = asks and not _is_sentence(line.with_comment_sign().text.strip())
+            is_attached = OBJECT in (above.line.text, line.text) or _BULLET.match(line.text) or is_listing
+            if line.follows_gap and not is_attached:
                 return False
         if self._kind(end) is LineKind.ANSWER:
             return bool(self._rows[end].content.text)
