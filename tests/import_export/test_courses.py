@@ -575,6 +575,26 @@ def test_front_matter_is_the_title_and_not_text(tmp_path: Path, newline: str) ->
     assert "Between two rules." in ruled.text
 
 
+@pytest.mark.parametrize(
+    ("source", "title", "text"),
+    [
+        ("## The `race` & track\n\nDraw it.", "The race & track", "Draw it."),
+        ("Track\n=====\nDraw it.", "Track", "Draw it."),
+        ("---\nminutes: 20\n---\n# Track\nDraw it.", "Track", "Draw it."),
+        ("---\ntitle: Race\n---\n# Track\nDraw it.", "Race", "Track Draw it."),
+        ("# Track\nDraw it.\n# Turtles", "Track", "Track Draw it. Turtles"),
+        ("Draw it.\n# Track", "step 2", "Draw it. Track"),
+        ("# It is 4 {.solution}\nSo.\n# Track", "step 2", "Track"),
+    ],
+)
+def test_a_page_is_named_after_the_heading_that_starts_it(
+    tmp_path: Path, source: str, title: str, text: str
+) -> None:
+    page = read_source(pack(tmp_path / "course", {"step_2.md": source}), tmp_path).model.items[0]
+    assert page.title == title
+    assert page.text.replace("#", "").split() == text.split()
+
+
 def test_an_unlisted_moodle_page_is_staff_only_unless_a_visible_one_links_to_it(tmp_path: Path) -> None:
     backup = MoodleBackup()
     backup.section("Week 1")

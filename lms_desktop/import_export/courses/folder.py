@@ -27,9 +27,10 @@ from lms_desktop.import_export.courses.package import Package
 from lms_desktop.import_export.courses.parsing import QUESTION_XML, natural_order, read_text, url_path
 from lms_desktop.import_export.courses.source_roles import mark_roles
 from lms_desktop.import_export.courses.staff_only import take_private
-from lms_desktop.import_export.courses.trees import is_blank
+from lms_desktop.import_export.courses.trees import is_blank, one_line
 from lms_desktop.import_export.questions.reader import read_questions
 from lms_desktop.school.import_history import StaffOnly
+from lms_desktop.school.limits import MAX_TITLE_LENGTH
 from lms_desktop.text.html_parser import parse_html
 from lms_desktop.text.markdown import markdown_to_html
 from lms_desktop.text.subtitles import belongs_to, is_subtitle
@@ -43,6 +44,10 @@ _SEARCHED_BYTES: Final = 4 << 20
 _FRONT_MATTER: Final = re.compile(
     r"\s*---[ \t]*\r?\n(.*?)^(?:---|\.\.\.)[ \t]*\r?$", re.DOTALL | re.MULTILINE
 )
+_FIRST_HEADING: Final = re.compile(
+    r"\s*<(?P<tag>h[1-6])>(?P<text>(?:[^<]|</?(?:em|strong|code)>)++)</(?P=tag)>"
+)
+"""Without attributes or other tags, because a class may reserve a heading or a part of it for teachers."""
 
 
 class FolderReader:
@@ -173,8 +178,8 @@ def _read_file(package: Package, entry: SourceItem, subtitles: list[str]) -> Non
             entry.link = link[1].decode().replace("&amp;", "&")
         case "md" | "markdown":
             entry.kind = Kind.PAGE
-            text = _take_front_matter(entry, read_text(package, name))
-            entry.html.append((markdown_to_html(text), partial(_resolve, package, name)))
+            html = _read_markdown(entry, read_text(package, name))
+            entry.html.append((html, partial(_resolve, package, name)))
         case "html" | "htm" if "<script" not in (html := read_text(package, name)).lower():
             entry.kind = Kind.PAGE
             entry.html.append((html, partial(_resolve, package, name)))
@@ -191,11 +196,25 @@ def _read_file(package: Package, entry: SourceItem, subtitles: list[str]) -> Non
                 entry.keep_for_staff(_("Staff only: it seems to contain answers."))
 
 
-def _take_front_matter(entry: SourceItem, text: str) -> str:
-    """Apply the YAML front matter of Jekyll, Hugo or Pandoc to a page, and return the Markdown after it."""
+def _read_markdown(entry: SourceItem, text: str) -> str:
+    """Return a page's HTML, and name the page after its front matter or else the heading that starts it."""
+    title, text = _take_front_matter(entry, text)
+    html = markdown_to_html(text)
+    if not title and (heading := _FIRST_HEADING.match(html)):
+        title = one_line(unescape(re.sub("<[^>]*>", "", heading["text"])))
+        rest = html[heading.end() :]
+        is_first_of_several = f"<{heading['tag']}" in rest
+        if rest.strip() and not is_first_of_several and len(title) <= MAX_TITLE_LENGTH:
+            html = rest  # The page shows its title above its text.
+    entry.title = title or entry.title
+    return html
+
+
+def _take_front_matter(entry: SourceItem, text: str) -> tuple[str, str]:
+    """Apply the YAML front matter of Jekyll, Hugo or Pandoc. Return its title or "", and the Markdown."""
     match = _FRONT_MATTER.match(text)
     if match is None:
-        return text
+        return "", text
     try:
         fields = yaml.load(match[1], yaml.BaseLoader)  # It makes only strings, lists and dictionaries.
     except yaml.YAMLError:
@@ -204,14 +223,12 @@ def _take_front_matter(entry: SourceItem, text: str) -> str:
         entry.notes.append(
             _("The lines between “---” at its start are not valid YAML, so they stay as text.")
         )
-        return text
-    if isinstance(title := fields.get("title"), str) and title.strip():
-        entry.title = title
-        del fields["title"]
+        return "", text
+    title = fields.pop("title").strip() if isinstance(fields.get("title"), str) else ""
     if str(fields.pop("draft", "")).lower() == "true" or str(fields.pop("published", "")).lower() == "false":
         entry.hide()
     entry.note_dropped(dict.fromkeys(fields, True))
-    return text[match.end() :]
+    return title, text[match.end() :]
 
 
 def _has_answers(package: Package, name: str) -> bool:
