@@ -81,13 +81,13 @@ def format_due(ms: int, zone: str, now_ms: int) -> str:
 
 def format_deadline(ms: int, zone: str) -> str:
     """Format like "Fri 3 Oct 2025, 23:59". The zone is added if this computer's clock reads otherwise."""
-    if ms == NO_DUE_DATE or not _is_local_time(ms, zone):
+    if ms == NO_DUE_DATE or not is_local_time(ms, zone):
         return deadlines.format_time_with_zone(ms, zone)
     moment = to_local(ms, zone)
     return _("{day}, {time}").format(day=format_short_date(moment), time=f"{moment:%H:%M}")
 
 
-def _is_local_time(ms: int, zone: str) -> bool:
+def is_local_time(ms: int, zone: str) -> bool:
     """Return whether a time can be shown without naming `zone`.
 
     It can if this computer has the same UTC offset, and the hour is not repeated when daylight saving ends.

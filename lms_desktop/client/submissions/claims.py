@@ -11,9 +11,9 @@ from pathlib import Path
 from lms_desktop.client.errors import CommandRejectedError, FileWriteError, InvalidFileError, file_read_error
 from lms_desktop.client.files import printouts
 from lms_desktop.client.files.autosave_kinds import AutosaveKind
+from lms_desktop.client.formatting import format_deadline
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.school.deadlines import format_time_with_zone
 from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.submissions import receipt_verification
@@ -154,7 +154,7 @@ def format_claim_for_student(row: ClaimRow, zone: str) -> str:
             "files, so your original submission time applies."
         )
     )
-    return template.format(time=format_time_with_zone(row.accepted, zone))
+    return template.format(time=format_deadline(row.accepted, zone))
 
 
 def format_claim_for_staff(row: ClaimRow, zone: str) -> str:
@@ -164,4 +164,4 @@ def format_claim_for_staff(row: ClaimRow, zone: str) -> str:
         if row.resubmission is None
         else _("{name}: submission from {time} reported lost and resubmitted")
     )
-    return template.format(name=row.name, time=format_time_with_zone(row.accepted, zone))
+    return template.format(name=row.name, time=format_deadline(row.accepted, zone))

@@ -1,9 +1,9 @@
 """Tutor settings for a course or an assignment, optionally limited to a time window."""
 
 from lms_desktop.client.errors import InvalidInputError, TutorDisabledError
+from lms_desktop.client.formatting import format_deadline
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.school import deadlines
 from lms_desktop.school.tutor.tutor import (
     TutorConfigure,
     TutorMode,
@@ -66,7 +66,7 @@ async def update_setting(
 
 def build_disabled_error(session: Session, setting: TutorPolicyRow) -> TutorDisabledError:
     """Return the error to raise for a question asked while the tutor is disabled."""
-    until = "" if setting.ends is None else deadlines.format_time_with_zone(setting.ends, session.zone)
+    until = "" if setting.ends is None else format_deadline(setting.ends, session.zone)
     return TutorDisabledError(setting.reason, setting.ends, until)
 
 
@@ -82,7 +82,7 @@ def describe_restriction(setting: TutorPolicyRow, zone: str) -> str:
             _("The tutor is turned off until {time}.")
             if is_off
             else _("The tutor only quotes course materials until {time}.")
-        ).format(time=deadlines.format_time_with_zone(setting.ends, zone))
+        ).format(time=format_deadline(setting.ends, zone))
     if not setting.reason:
         return summary
     return _("{what} Note from your instructor: {reason}").format(what=summary, reason=setting.reason)

@@ -17,7 +17,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.printouts import safe_file_name
-from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.formatting import format_datetime, format_deadline, now_ms
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.grading.grade_drafts import EnteredGrade, save_grade_drafts
 from lms_desktop.client.grading.grading_list import load_grading_list
@@ -28,7 +28,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.courses.work_kinds import FILES, WorkKind
-from lms_desktop.school.deadlines import NO_DUE_DATE, format_lateness, format_time_with_zone
+from lms_desktop.school.deadlines import NO_DUE_DATE, format_lateness
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.revisions import ReaderRow
 from lms_desktop.school.submissions.partners import PartnerRow
@@ -211,12 +211,12 @@ class ExtensionDialog(_OverrideDialog):
             return
         sentences = []
         if content.due != NO_DUE_DATE:
-            due = format_time_with_zone(content.due, self.context.zone)
+            due = format_deadline(content.due, self.context.zone)
             sentences.append(_("“{title}” is due {due}.").format(title=content.title, due=due))
         if submission_list.row.availability.has_closed(submission_list.now_ms):
             sentences.append(_("The assignment is closed, but students with an extension can still submit."))
         elif content.closes is not None:
-            closes = format_time_with_zone(content.closes, self.context.zone)
+            closes = format_deadline(content.closes, self.context.zone)
             sentences.append(_("It closes on {time}, or when a later extension ends.").format(time=closes))
         self._summary.setText(" ".join(sentences))
         self._extended = frozenset(

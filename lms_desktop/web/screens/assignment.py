@@ -9,7 +9,7 @@ from lms_desktop.client.courses.file_requirements import format_hints, format_re
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.formatting import format_datetime, format_due, format_exact_time
+from lms_desktop.client.formatting import format_datetime, format_due, format_exact_time, is_local_time
 from lms_desktop.client.grading.points import format_grading
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.key_sharing.rewrap_requests import request_rewraps
@@ -17,6 +17,7 @@ from lms_desktop.client.session import Session, rejection_error
 from lms_desktop.client.submissions import labels, partners
 from lms_desktop.client.submissions import student_assignment as api
 from lms_desktop.client.submissions.decryption import decrypt_own_details
+from lms_desktop.client.submissions.due_dates import StudentDeadline
 from lms_desktop.client.submissions.form_labels import (
     CHOOSE_PARTNER,
     DATE_RECEIVED,
@@ -212,13 +213,21 @@ async def _load_rubric(session: Session, assignment: int) -> Rubric | None:
 def _summary(details: api.AssignmentDetails, *, is_copy: bool = False) -> Element:
     deadline = details.deadline
     due = format_due(deadline.status.due, deadline.zone, deadline.now) if deadline.status.is_assigned else ""
-    if deadline.status.kind.is_event and deadline.status.is_assigned and deadline.has_due_date:
-        due = format_datetime(deadline.status.due, deadline.zone, deadline.now)
+    if deadline.status.is_assigned and deadline.has_due_date:
+        due = _describe_due_date(deadline)
     badges = [(labels.receipt_heading(), "success") if details.pending else labels.assignment_badge(details)]
     if is_copy:
         badges = storable_badges(deadline.status, badges)
     status = h("span.status", (pill(*badge) for badge in badges))
     return h("p.summary", status, joined(due, format_grading(details.row.content)))
+
+
+def _describe_due_date(deadline: StudentDeadline) -> str:
+    """Name the school's time zone only if this device's clock reads otherwise."""
+    due = deadline.status.due
+    is_local = is_local_time(due, deadline.zone)
+    time = format_datetime(due, deadline.zone, deadline.now) if is_local else deadline.due_text
+    return time if deadline.status.kind.is_event else _("due {time}").format(time=time)
 
 
 async def mark_seen(app: App, *, assignment: str, revision: str, shows_grade: bool) -> None:

@@ -3,6 +3,7 @@
 from typing import Final
 
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.formatting import is_local_time, now_ms
 from lms_desktop.client.submissions import form_labels
 from lms_desktop.i18n import N_, _
 from lms_desktop.web.app import App
@@ -139,13 +140,14 @@ async def unpaired(app: App, *, message: str) -> Element:
 async def show(app: App) -> Element:
     session = await app.session()
     advice = _("Add this page to your home screen, so that the browser keeps your pairing and unsent work.")
+    zone_note = _("Times are in the school's time zone, {zone}.").format(zone=session.zone)
     return screen(
         session.person.name,
         card(
             _("This device"),
             h("p", _("Anyone who uses this browser can see your grades and submit work as you.")),
             h("p", advice, " ", _("On an iPhone or iPad, it then needs a new pairing link from school.")),
-            h("p.muted", _("Times are in the school's time zone, {zone}.").format(zone=session.zone)),
+            not is_local_time(now_ms(), session.zone) and h("p.muted", zone_note),
         ),
         part("shell.unsent", "uploads"),
         sign_out_card(),

@@ -14,6 +14,7 @@ import pytest
 
 from lms_desktop.client.connection.timeouts import UNATTENDED
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, SignedOutError, TutorDisabledError
+from lms_desktop.client.formatting import format_deadline
 from lms_desktop.client.keys.encryption import EXCHANGE, ExchangeContent, encrypt_item
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.client.tutor import conversations, insights, tutor, tutor_settings, tutor_trials
@@ -23,7 +24,6 @@ from lms_desktop.demo import tutoring
 from lms_desktop.protocol import tutor as tutor_protocol
 from lms_desktop.protocol.local import TutorState
 from lms_desktop.protocol.question_lists import TrialQuestion
-from lms_desktop.school import deadlines
 from lms_desktop.school.tutor.tutor import (
     TutorExchange,
     TutorMode,
@@ -464,7 +464,7 @@ async def test_disabled_tutor_reports_reason_and_end_time(
         with pytest.raises(TutorDisabledError) as caught:
             await collect_updates(new_request(session, classroom))
         assert (caught.value.reason, caught.value.until_ms) == ("Test.", ends)
-        assert deadlines.format_time_with_zone(ends, session.zone) in caught.value.message
+        assert format_deadline(ends, session.zone) in caught.value.message
         assert not link.questions
         setting, *_ = await tutor_settings.list_settings(staff, course=classroom.course)
         assert (setting.is_active_at(ends), setting.mode) == (True, mode.OFF)

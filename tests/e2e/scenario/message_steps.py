@@ -4,13 +4,13 @@ from collections.abc import Sequence
 
 from lms_desktop.client.courses import sources
 from lms_desktop.client.errors import InvalidInputError, TutorDisabledError
+from lms_desktop.client.formatting import format_deadline
 from lms_desktop.client.messages import threads
 from lms_desktop.client.overview import dashboard
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor import tutor, tutor_settings
 from lms_desktop.demo.cluster import poll_until
 from lms_desktop.demo.school import INSTRUCTOR
-from lms_desktop.school import deadlines
 from lms_desktop.school.messages.threads import ReplyRow, ThreadState
 from lms_desktop.school.tutor.tutor import TutorMode
 from lms_desktop.trust.tutor_messages import AnswerStatus
@@ -86,7 +86,7 @@ async def switch_off(scenario: ScenarioState) -> None:
     ends = await instructor.now_ms() + HOUR_MS
     await _set(scenario, instructor, scenario.assignment, TutorMode.OFF, ends_ms=ends)
     error = await _expect_tutor_off(scenario, mia, scenario.assignment)
-    until_when = deadlines.format_time_with_zone(ends, mia.zone)
+    until_when = format_deadline(ends, mia.zone)
     expect(error.until_ms == ends and until_when in error.message, f"The end time is missing: {error}")
     stream = tutor.ask(mia, course=scenario.course, conversation=tutor.new_conversation_id(), text=QUESTION)
     *_, end = [update async for update in stream]
