@@ -70,6 +70,26 @@ class UnwrittenCode(Record):
     files: Annotated[tuple[UnwrittenFile, ...], Meta(max_length=MAX_SUBMISSION_FILES)]
 
 
+def check_file_name(name: str) -> None:
+    """Raise `InvalidInputError` unless a new file can have this name on every computer."""
+    if not name or portable_paths([name]) != [name]:
+        raise InvalidInputError(
+            _("“{name}” is not a valid file name.").format(name=name),
+            hint=_("Enter a name such as shapes.py."),
+        )
+
+
+def read_editable(name: str, data: bytes, advice: str = "") -> SourceText:
+    """Return a file's text. Raises `InvalidInputError`, with `advice`, if the editor cannot show it."""
+    if len(data) > MAX_EDITABLE_BYTES:
+        text = _("This editor opens files of up to {size}.").format(size=format_size(MAX_EDITABLE_BYTES))
+        raise InvalidInputError(text, hint=advice)
+    source = None if name.lower().endswith(".ipynb") else read_source(data)
+    if source is None:
+        raise InvalidInputError(_("This file is not plain text."), hint=advice)
+    return source
+
+
 class EditBuffers:
     """Reads and writes the open files of one folder. If another program changes one too, both are kept.
 
@@ -164,11 +184,7 @@ class EditBuffers:
 
     async def create(self, name: str) -> None:
         """Add an empty file. Raises InvalidInputError if the name is invalid or taken, or FileWriteError."""
-        if not name or portable_paths([name]) != [name]:
-            raise InvalidInputError(
-                _("“{name}” is not a valid file name.").format(name=name),
-                hint=_("Enter a name such as shapes.py."),
-            )
+        check_file_name(name)
         async with self._lock:
             await asyncio.to_thread(self._create, name)
             self.by_name.pop(name, None)
@@ -223,13 +239,7 @@ class EditBuffers:
         except OSError as error:
             raise file_read_error(name, error) from error
         advice = _("Open the folder to edit it in another program.")
-        if len(data) > MAX_EDITABLE_BYTES:
-            text = _("This editor opens files of up to {size}.").format(size=format_size(MAX_EDITABLE_BYTES))
-            raise InvalidInputError(text, hint=advice)
-        source = None if name.lower().endswith(".ipynb") else read_source(data)
-        if source is None:
-            raise InvalidInputError(_("This file is not plain text."), hint=advice)
-        return source, hashlib.sha256(data).digest()
+        return read_editable(name, data, advice), hashlib.sha256(data).digest()
 
     def _write(self, name: str, data: bytes, replaces: bytes | None) -> bytes:
         """Write a file, which stays executable if it was, and return its new hash."""

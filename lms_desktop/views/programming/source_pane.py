@@ -1,11 +1,10 @@
-"""The part of the code page that chooses, edits, creates and deletes a workspace's files."""
+"""The part of the code page that chooses, edits, creates and deletes a project's files."""
 
 from PySide6.QtCore import QSignalBlocker, Signal
 from PySide6.QtWidgets import QStackedWidget, QWidget
 
 from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
-from lms_desktop.client.workspaces.buffers import EditBuffer
-from lms_desktop.client.workspaces.workspace import Workspace
+from lms_desktop.client.programming.projects import CodeProject
 from lms_desktop.i18n import _
 from lms_desktop.views.programming.code_editor import CodeEditor
 from lms_desktop.views.screen.page import Page
@@ -35,16 +34,14 @@ class SourcePane(QWidget):
     def __init__(self, page: Page) -> None:
         super().__init__()
         self.name = ""
-        self.workspace: Workspace
+        self.project: CodeProject
         self._page = page
         self._editors: dict[str, CodeEditor] = {}
         self.chooser = DropDown("code.file", _("File"))
         self.chooser.elide_to(8)
         self.chooser.textActivated.connect(lambda name: page.tasks.start(self.show_file(name), key="file"))
-        open_folder = button(
-            _("Open folder"), "code.folder", on_click=lambda: show_folder(self.workspace.folder.path)
-        )
-        self._refusal = EmptyState("file", "", " ", open_folder)
+        self._open_folder = button(_("Open folder"), "code.folder", on_click=self._show_folder)
+        self._refusal = EmptyState("file", "", " ", self._open_folder)
         self._stack = QStackedWidget()
         self._stack.addWidget(self._refusal)
         self.setLayout(vbox(self._stack))
@@ -73,21 +70,26 @@ class SourcePane(QWidget):
 
         self._page.tasks.start(reload(self.name), key="reload")
 
-    async def _load(self, name: str) -> EditBuffer | ClientError:
+    def _show_folder(self) -> None:
+        if self.project.folder is not None:
+            show_folder(self.project.folder)
+
+    async def _load(self, name: str) -> str | ClientError:
         try:
-            return await self.workspace.buffers.load(name)
+            return await self.project.load(name)
         except (InvalidInputError, InvalidFileError) as error:
             return error
 
-    def _show(self, name: str, content: EditBuffer | ClientError) -> None:
+    def _show(self, name: str, content: str | ClientError) -> None:
         if isinstance(content, ClientError):
             self._refusal.set_heading("file", content.message)
             self._refusal.message.setText(content.hint)
+            self._open_folder.setVisible(self.project.folder is not None)
             self._stack.setCurrentWidget(self._refusal)
         else:
             if name not in self._editors:
-                self._add_editor(name, content.text)
-            self._editors[name].show_text(content.text)
+                self._add_editor(name, content)
+            self._editors[name].show_text(content)
             self._stack.setCurrentWidget(self._editors[name])
         self.name = name
         self._list_files()
@@ -96,7 +98,7 @@ class SourcePane(QWidget):
 
     def _add_editor(self, name: str, text: str) -> None:
         def on_edited(text: str) -> None:
-            self.workspace.buffers.edit(name, text)
+            self.project.edit(name, text)
             self.edited.emit()
 
         editor = CodeEditor(name, text)
@@ -106,8 +108,7 @@ class SourcePane(QWidget):
         self._stack.addWidget(editor)
 
     def _list_files(self) -> None:
-        listing = self.workspace.listing
-        names = sorted({self.name, *listing.files, *listing.problems})
+        names = sorted({self.name, *self.project.names})
         with QSignalBlocker(self.chooser):
             if names != [self.chooser.itemText(index) for index in range(self.chooser.count())]:
                 self.chooser.clear()
@@ -120,7 +121,7 @@ class SourcePane(QWidget):
         async def create() -> None:
             name = field.text().strip()
             name += ".py" if name and "." not in name else ""
-            await self.workspace.buffers.create(name)
+            await self.project.create(name)
             self._drop_editor(name)
             await self.show_file(name)
 
@@ -134,15 +135,15 @@ class SourcePane(QWidget):
     async def delete_file(self) -> None:
         """Delete the file that is shown, offer to undo that, and show another."""
         name = self.name
-        workspace = self.workspace
+        project = self.project
         context = self._page.context
-        others = sorted(workspace.listing.files.keys() - {name})
+        others = sorted(project.names - {name})
         if not others:
             raise InvalidInputError(_("You cannot delete your only file."))
-        data = await workspace.delete_file(name)
+        data = await project.delete(name)
         await self.show_file(others[0])
         self._drop_editor(name)
-        undo = ToastAction(_("Undo"), lambda: context.run_in_background(workspace.add_if_missing(name, data)))
+        undo = ToastAction(_("Undo"), lambda: context.run_in_background(project.add_if_missing(name, data)))
         context.messages.info(_("Deleted {name}").format(name=name), action=undo)
 
     def _drop_editor(self, name: str) -> None:

@@ -8,41 +8,34 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.code_tests import is_program
 from lms_desktop.client.courses.versions import get_stored_files
-from lms_desktop.client.programming.running import check_program, choose_first_file
+from lms_desktop.client.programming.projects import WorkspaceProject
+from lms_desktop.client.programming.running import choose_first_file
 from lms_desktop.client.programming.suites import load_suite
 from lms_desktop.client.submissions.form_labels import SEE_ATTACHMENTS
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, load_assignment_details
-from lms_desktop.client.workspaces import import_export
 from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.client.workspaces.status_messages import describe_problems, describe_saving
 from lms_desktop.client.workspaces.workspace import Workspace
-from lms_desktop.i18n import N_, _
-from lms_desktop.sandbox.process import ProgramFiles
+from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.views.programming.code_editor import LEAVING_HINT
-from lms_desktop.views.programming.results_pane import ResultsPane
-from lms_desktop.views.programming.source_pane import SourcePane
-from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.programming.editor_page import EditorPage
+from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.submissions.workspace_dialogs import WorkspaceHistoryDialog
 from lms_desktop.views.submissions.workspace_panel import WorkspaceSubmitRequest
 from lms_desktop.views.viewer.content_label import ContentLabel
 from lms_desktop.views.viewer.file_actions import show_folder
 from lms_desktop.views.widgets.common import (
     Banner,
-    ElidedLabel,
     ScrollPage,
-    attach_menu,
     button,
     hbox,
-    icon_button,
     label,
-    make_splitter,
     relabel,
     shortcut,
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.notice_area import ContentWithNotices, critical
+from lms_desktop.views.widgets.notice_area import critical
 
 STATUS_DELAY_MS = 300  # between looks at a file that waits to be written
 
@@ -54,19 +47,10 @@ class CaretPlace(NamedTuple):
     position: int
 
 
-class CodePage(Page):
+class CodePage(EditorPage):
     """Edits the workspace of the assignment `route.key`. `route.item` may be a `CaretPlace`."""
 
     reload_on = Changes.ASSIGNMENTS | Changes.SUBMISSIONS
-    needs_full_width = True
-    shortcut_help = (
-        ("Ctrl+R", N_("Run")),
-        ("Ctrl+T", N_("Run tests")),
-        ("Ctrl+F2", N_("Stop the program")),
-        ("Ctrl+Z / Ctrl+Shift+Z", N_("Undo or redo")),
-        ("Tab / Shift+Tab", N_("Indent or unindent")),
-        (N_("Esc, Tab"), N_("Leave the editor")),
-    )
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
@@ -75,39 +59,29 @@ class CodePage(Page):
         self._reporter: PresenceReporter
         self._route = route
         self._details: AssignmentDetails | None = None
-        self.source = SourcePane(self)
         self.source.edited.connect(self._show_status)
         self.source.shown.connect(self._show_status)
         self.source.moved.connect(self._on_moved)
-        self.results = ResultsPane(self, self._read_program)
-        self.results.line_chosen.connect(self._show_line)
         self.results.tested.connect(self._report_tests)
-        self.results.running_changed.connect(self._on_running_changed)
         self._problems = Banner()
         self._closed = Banner()
         self._late = Banner()
-        self._saving = label("", "small")
-        self._position = label("", "small")
         self._status_timer = QTimer(self, singleShot=True, interval=STATUS_DELAY_MS)
         self._status_timer.timeout.connect(self._show_status)
-        footer = hbox(ElidedLabel(_(LEAVING_HINT), "small"), None, self._position, self._saving, gap=16)
-        writing = wrap_layout(vbox(self._build_toolbar(), self.source, footer, gap=4, stretch=1))
-        work = make_splitter(
-            "code.rows", _("Code and output"), writing, self.results, sizes=[640, 360], gap=8
+        self._submit = button(
+            _("&Submit"),
+            "code.submit",
+            icon_name="send",
+            on_click=lambda: self.tasks.start(self._hand_in(), key="submit"),
         )
-        work.setOrientation(Qt.Orientation.Vertical)
-        columns = make_splitter(
-            "code.columns", _("Instructions and code"), self._build_task(), work, sizes=[290, 710], gap=16
+        self.side.addTab(self._build_task(), _("Instructions"))
+        file_actions = (
+            ("history", "history", _("Earlier versions ..."), lambda: self.tasks.start(self._show_history())),
+            ("open", "open", _("Open folder"), lambda: self.tasks.start(self._open_folder())),
         )
-        content = wrap_layout(vbox(columns, margins=(20, 10, 16, 10)))
-        self.set_content(
-            ContentWithNotices(content, critical(self._problems), critical(self._late), self._closed)
-        )
-        shortcut(self, "Ctrl+R", self._run.click)
-        shortcut(self, "Ctrl+T", lambda: self.results.test() if self._test.isVisible() else None)
-        shortcut(self, "Ctrl+F2", self.results.stop)
+        notices = (critical(self._problems), critical(self._late), self._closed)
+        self.lay_out([self._submit], file_actions, notices)
         shortcut(self, "Ctrl+S", lambda: self.tasks.start(self._save(), key="save"))
-        self.loaded.connect(self.source.focus_editor)
         app = cast(QGuiApplication, QGuiApplication.instance())
         app.applicationStateChanged.connect(self._on_application_state)
 
@@ -136,56 +110,6 @@ class CodePage(Page):
         )
         return wrap_layout(vbox(text, hbox(self._hand, None), margins=(0, 4, 0, 0), stretch=0))
 
-    def _build_toolbar(self) -> QWidget:
-        self._run = button(
-            _("Run"),
-            "code.run",
-            kind="primary",
-            icon_name="play",
-            tooltip="Ctrl+R",
-            on_click=lambda: self.results.run(self.source.name),
-        )
-        self._stop = button(
-            _("Stop"), "code.stop", icon_name="stop", tooltip="Ctrl+F2", on_click=self.results.stop
-        )
-        self._stop.setEnabled(False)
-        self._test = button(
-            _("Run tests"),
-            "code.test",
-            icon_name="check-circle",
-            tooltip="Ctrl+T",
-            on_click=self.results.test,
-        )
-        self._submit = button(
-            _("&Submit"),
-            "code.submit",
-            icon_name="send",
-            on_click=lambda: self.tasks.start(self._hand_in(), key="submit"),
-        )
-        more = attach_menu(
-            icon_button("more", "code.more", _("More file actions")),
-            "code",
-            (
-                ("new", "plus", _("New file ..."), self.source.ask_for_new_file),
-                (
-                    "delete",
-                    "close",
-                    _("Delete this file"),
-                    lambda: self.tasks.start(self.source.delete_file()),
-                ),
-                (
-                    "history",
-                    "history",
-                    _("Earlier versions ..."),
-                    lambda: self.tasks.start(self._show_history()),
-                ),
-                ("open", "open", _("Open folder"), lambda: self.tasks.start(self._open_folder())),
-            ),
-        )
-        return wrap_layout(
-            hbox(self.source.chooser, more, None, self._run, self._stop, self._test, self._submit, gap=6)
-        )
-
     @property
     def content_course(self) -> int | None:
         return None if self._details is None else self._details.row.course
@@ -195,7 +119,7 @@ class CodePage(Page):
         details = await load_assignment_details(self.session, assignment=self._route.key)
         row = details.row
         self.workspace, self._reporter = self.context.workspaces.attend(row)
-        self.source.workspace = self.workspace
+        self.source.project = WorkspaceProject(self.workspace)
         self.results.row = row
         self.results.suite = await load_suite(self.session, course=row.course, assignment=row.assignment)
         if not self.is_loaded:
@@ -232,7 +156,7 @@ class CodePage(Page):
         self._instructions.course = details.row.course
         self._instructions.set_text(content.text or (_(SEE_ATTACHMENTS) if attachments else ""))
         self._attachments.setVisible(not all(is_program(file.name) for file in attachments))
-        self._test.setVisible(self.results.suite.has_tests)
+        self.test_button.setVisible(self.results.suite.has_tests)
         self._submit.setVisible(deadline.accepts_submissions)
         self._closed.set_message("" if deadline.accepts_submissions else deadline.late_policy_text())
         self._late.set_message(deadline.late_warning(), "warning")
@@ -248,46 +172,16 @@ class CodePage(Page):
             self.on_files_edited()  # The student may come from another editor, and type at once.
 
     def _show_status(self) -> None:
-        self._saving.setText(describe_saving(self.workspace, self.source.name))
+        self.saving.setText(describe_saving(self.workspace, self.source.name))
         if self.workspace.buffers.is_dirty:
             self._status_timer.start()
         self._problems.set_message(describe_problems(self.workspace), "warning")
         relabel(self._hand, _("Lower hand") if self._reporter.hand else _("Raise hand"))
 
     def _on_moved(self) -> None:
-        editor = self.source.editor
-        if editor is None:
-            self._position.clear()
-            return
-        cursor = editor.textCursor()
-        self._position.setText(_("Line {number}").format(number=cursor.blockNumber() + 1))
-        place = CaretPlace(self.source.name, cursor.position())
-        self.rerouted.emit(Route("code", self._route.key, self._route.title, place))
-
-    def _on_running_changed(self, is_running: bool) -> None:
-        focus = self.focusWidget()
-        if focus is not None and (focus is self._stop or self.results.isAncestorOf(focus)):
-            self.source.focus_editor()
-        self._stop.setEnabled(is_running)
-        if is_running and self.source.editor is not None:
-            self.source.editor.clear_error()
-
-    def _show_line(self, name: str, line: int) -> None:
-        async def show() -> None:
-            await self.source.show_file(name)
-            if (editor := self.source.editor) is not None:
-                editor.show_error_at(line)
-                editor.setFocus()
-
-        self.tasks.start(show(), key="file")
-
-    async def _read_program(self) -> ProgramFiles:
-        files = await import_export.read_files(self.workspace)
-        if self.source.editor is not None:
-            files.setdefault(self.source.name, self.source.editor.code.encode())  # It is still empty.
-        check_program({name: len(data) for name, data in files.items()})
-        self.source.reload()  # What runs is what the student sees.
-        return files
+        if (editor := self.source.editor) is not None:
+            place = CaretPlace(self.source.name, editor.textCursor().position())
+            self.rerouted.emit(Route("code", self._route.key, self._route.title, place))
 
     async def _save(self) -> None:
         await self.workspace.buffers.save()

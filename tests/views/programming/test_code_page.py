@@ -145,7 +145,7 @@ def test_a_file_that_is_not_synced_is_never_called_saved(open_app, tmp_path):
         zofia.wait_until(lambda: not workspace.is_syncing)
         zofia.page.on_files_edited()
         zofia.run(zofia.page.tasks.wait_for("reload"))
-        return zofia.page._saving.text()
+        return zofia.page.saving.text()
 
     type_lines(zofia, "mine")
     assert synced_status() == "Saved"

@@ -1,0 +1,156 @@
+"""The one editor for programs: the code above its output, and a column beside them."""
+
+from collections.abc import Sequence
+
+from PySide6.QtCore import Qt
+from PySide6.QtWidgets import QTabWidget, QWidget
+
+from lms_desktop.client.programming.running import check_program
+from lms_desktop.i18n import N_, _
+from lms_desktop.sandbox.process import ProgramFiles
+from lms_desktop.views.programming.code_editor import LEAVING_HINT
+from lms_desktop.views.programming.results_pane import ResultsPane
+from lms_desktop.views.programming.source_pane import SourcePane
+from lms_desktop.views.screen.page import Page, PageContext
+from lms_desktop.views.widgets.common import (
+    ElidedLabel,
+    MenuEntry,
+    attach_menu,
+    button,
+    hbox,
+    icon_button,
+    label,
+    make_splitter,
+    named,
+    shortcut,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.notice_area import ContentWithNotices
+
+WIDE_SIDE_SHARE = 0.42  # of the width, for a tab that needs more room than the instructions
+
+
+class EditorPage(Page):
+    """Edits and runs `source.project`, which a subclass sets in `load`. It also calls `lay_out` once.
+
+    Attributes:
+        side: The column beside the code. It has tabs only while it holds several things.
+        saving: Says whether the files are kept.
+    """
+
+    needs_full_width = True
+    shortcut_help = (
+        ("Ctrl+R", N_("Run")),
+        ("Ctrl+T", N_("Run tests")),
+        ("Ctrl+F2", N_("Stop the program")),
+        ("Ctrl+Z / Ctrl+Shift+Z", N_("Undo or redo")),
+        ("Tab / Shift+Tab", N_("Indent or unindent")),
+        (N_("Esc, Tab"), N_("Leave the editor")),
+    )
+
+    def __init__(self, context: PageContext) -> None:
+        super().__init__(context)
+        self.source = SourcePane(self)
+        self.source.moved.connect(self._show_position)
+        self.results = ResultsPane(self, self._read_program)
+        self.results.line_chosen.connect(self._show_line)
+        self.results.running_changed.connect(self._on_running_changed)
+        self.side = named(QTabWidget(tabBarAutoHide=True, documentMode=True), "code.side", _("Side panel"))
+        self.saving = label("", "small")
+        self._position = label("", "small")
+        self._run = button(
+            _("Run"),
+            "code.run",
+            kind="primary",
+            icon_name="play",
+            tooltip="Ctrl+R",
+            on_click=lambda: self.results.run(self.source.name),
+        )
+        self._stop = button(
+            _("Stop"), "code.stop", icon_name="stop", tooltip="Ctrl+F2", on_click=self.results.stop
+        )
+        self._stop.setEnabled(False)
+        self.test_button = button(
+            _("Run tests"),
+            "code.test",
+            icon_name="check-circle",
+            tooltip="Ctrl+T",
+            on_click=self.results.test,
+        )
+        shortcut(self, "Ctrl+R", self._run.click)
+        shortcut(self, "Ctrl+T", lambda: self.results.test() if self.test_button.isVisible() else None)
+        shortcut(self, "Ctrl+F2", self.results.stop)
+        self.loaded.connect(self.source.focus_editor)
+
+    def lay_out(
+        self, actions: Sequence[QWidget], file_actions: Sequence[MenuEntry], notices: Sequence[QWidget]
+    ) -> None:
+        """Build the page, with further buttons after Run tests and further entries in the file menu."""
+        entries: list[MenuEntry] = [
+            ("new", "plus", _("New file ..."), self.source.ask_for_new_file),
+            ("delete", "close", _("Delete this file"), lambda: self.tasks.start(self.source.delete_file())),
+            *file_actions,
+        ]
+        more = attach_menu(icon_button("more", "code.more", _("More file actions")), "code", entries)
+        running = (self._run, self._stop, self.test_button)
+        toolbar = wrap_layout(hbox(self.source.chooser, more, None, *running, *actions, gap=6))
+        footer = hbox(ElidedLabel(_(LEAVING_HINT), "small"), None, self._position, self.saving, gap=16)
+        writing = wrap_layout(vbox(toolbar, self.source, footer, gap=4, stretch=1))
+        work = make_splitter(
+            "code.rows", _("Code and output"), writing, self.results, sizes=[640, 360], gap=8
+        )
+        work.setOrientation(Qt.Orientation.Vertical)
+        self._columns = make_splitter(
+            "code.columns", _("Instructions and code"), self.side, work, sizes=[290, 710], gap=16
+        )
+        content = wrap_layout(vbox(self._columns, margins=(20, 10, 16, 10)))
+        self.set_content(ContentWithNotices(content, *notices))
+
+    def show_beside(self, widget: QWidget, title: str) -> None:
+        """Bring a widget to the front of the side column, in a tab of its own, and give it room."""
+        if self.side.indexOf(widget) < 0:
+            self.side.addTab(widget, title)
+        self.side.setCurrentWidget(widget)
+        self.side.show()
+        side_width, work_width = self._columns.sizes()
+        total = side_width + work_width
+        wanted = max(side_width, round(total * WIDE_SIDE_SHARE))
+        self._columns.setSizes([wanted, total - wanted])
+
+    def remove_beside(self, widget: QWidget) -> None:
+        """Undo `show_beside`. The column disappears with its last tab."""
+        self.side.removeTab(self.side.indexOf(widget))
+        self.side.setVisible(self.side.count() > 0)
+
+    def _show_position(self) -> None:
+        editor = self.source.editor
+        if editor is None:
+            self._position.clear()
+        else:
+            self._position.setText(_("Line {number}").format(number=editor.textCursor().blockNumber() + 1))
+
+    def _on_running_changed(self, is_running: bool) -> None:
+        focus = self.focusWidget()
+        if focus is not None and (focus is self._stop or self.results.isAncestorOf(focus)):
+            self.source.focus_editor()
+        self._stop.setEnabled(is_running)
+        if is_running and self.source.editor is not None:
+            self.source.editor.clear_error()
+
+    def _show_line(self, name: str, line: int) -> None:
+        async def show() -> None:
+            await self.source.show_file(name)
+            if (editor := self.source.editor) is not None:
+                editor.show_error_at(line)
+                editor.setFocus()
+
+        self.tasks.start(show(), key="file")
+
+    async def _read_program(self) -> ProgramFiles:
+        files = await self.source.project.read_all()
+        if self.source.editor is not None:
+            files.setdefault(self.source.name, self.source.editor.code.encode())  # It is still empty.
+        check_program({name: len(data) for name, data in files.items()})
+        self.source.reload()  # What runs is what the user sees.
+        return files
