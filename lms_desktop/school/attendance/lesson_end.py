@@ -73,3 +73,13 @@ def list_lesson_ends(db: Database, student: int) -> list[LessonEndRow]:
         WHERE own.student = ? AND own.active AND {teaches_student_sql("own.student")}
         ORDER BY l.position"""
     return fetch_rows(LessonEndRow, db.execute(sql, (student,)))
+
+
+@query
+def list_course_lesson_ends(db: Database, course: int) -> list[LessonEndRow]:
+    """Return the latest request of each of a course's instructors. An assistant's is only for a group."""
+    sql = """
+        SELECT l.position, l.timestamp FROM school_lesson_ends l
+        JOIN school_staff f ON f.course = l.course AND f.person = l.author AND f."group" = 0
+        WHERE l.course = ? ORDER BY l.position"""
+    return fetch_rows(LessonEndRow, db.execute(sql, (course,)))

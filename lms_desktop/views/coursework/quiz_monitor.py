@@ -1,44 +1,33 @@
 """The live monitor of a quiz: each student's progress, and actions such as adding time."""
 
-import asyncio
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from lms_desktop.client.courses.extensions import close_assignment
-from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook.changes import set_submitted
 from lms_desktop.client.grading.grading_list import GradingRow
-from lms_desktop.client.grading.points import format_points
-from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
-from lms_desktop.client.overview.class_answers import (
-    AnswerSummary,
-    ClassAnswers,
-    summarise_first_tries,
-)
 from lms_desktop.client.quizzes import proctoring
-from lms_desktop.client.quizzes.collecting import collect_attempts, load_attempt_histories
 from lms_desktop.client.quizzes.proctoring import LiveAttempt
-from lms_desktop.client.quizzes.timing import load_extra_time
 from lms_desktop.client.tutor.first_tries import FirstTries
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.work_kinds import WorkKind
 from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.grading.rewrap import list_stale_students
-from lms_desktop.school.machines.machines import list_machine_identities
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from lms_desktop.views.courses.submission_list import SubmissionListPage
 from lms_desktop.views.grade_changes.preview import confirm_edits
-from lms_desktop.views.quizzes.monitor.answer_tiles import AnswerTiles
+from lms_desktop.views.lessons.student_tile import StudentTile, build_quiz_tile
+from lms_desktop.views.lessons.tiles import TableTiles
 from lms_desktop.views.quizzes.monitor.dialogs import (
     AddTimeDialog,
     ExtraTimeDialog,
     ReopenDialog,
     StudentActionDialog,
-    report_waiting,
     send,
 )
+from lms_desktop.views.quizzes.monitor.live_quiz import LiveQuiz
 from lms_desktop.views.quizzes.monitor.students import MonitorRow, format_duration
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.student_links import open_student
@@ -50,7 +39,6 @@ from lms_desktop.views.widgets.common import (
     hbox,
     label,
     relabel,
-    reserve_space,
 )
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.lists import fold_into_menu
@@ -69,11 +57,8 @@ class StudentMonitor(SubmissionListPage):
     def __init__(self, page: Page, route: Route, kind: WorkKind) -> None:
         super().__init__(page.context, route, kind)
         self._page = page
-        self._results: QuizResults
-        self._totals: Mapping[int, int | None] = {}
-        self._tries: FirstTries | None = None
-        self._answers: ClassAnswers
-        self._extra: dict[int, int] = {}
+        self.live: LiveQuiz
+        self._hint_text = ""
         self.rows: dict[int, MonitorRow] = {}
         self.summary.hide()  # The page's heading has the counts.
         self.table.row_selected.connect(self._update_actions)
@@ -97,21 +82,24 @@ class StudentMonitor(SubmissionListPage):
         more = button(_("&More"), "monitor.more")
         fold_into_menu(more, self._remind, *self._staff_actions, self.save)
         # The row is aligned at its end, so the buttons that come and go are first and move no others.
-        for action in (self._collect, self._end, self._add, self._reopen, self._set_extra, self._start):
+        for action in (self._end, self._add, self._start):
             self.toolbar.addWidget(action)
-            action.hide()  # Which of them apply is not known until the quiz has loaded.
         self._switch = button("", "monitor.view", on_click=lambda: self._show_tiles(self.tiles.isHidden()))
         self.toolbar.addWidget(self._switch)
         self.toolbar.addWidget(more)
-        self.tiles = AnswerTiles(self.table, lambda student: self.rows.get(student))
+        self.tiles = TableTiles("monitor.tiles", self.table, self._build_tile)
         self.column.insertWidget(self.column.indexOf(self.table), self.tiles, 1)
         self._selected = ElidedLabel("", "muted")
         self._statuses = ElidedLabel("", "muted")
         details = hbox(self._selected, self._statuses, gap=16, stretch=0)
-        footer = hbox(self._hint, reserve_space(self._clear), stretch=0)
+        # These are below the tiles, in a row of fixed height, so that selecting a tile moves no tile.
+        for_selected = (self._collect, self._reopen, self._set_extra, self._clear)
+        footer = hbox(self._hint, *for_selected, stretch=0)
+        footer.addStrut(self._collect.sizeHint().height())
         add_to_layout(self.column, (details, self._lost, self._offline, footer))
         self.column.setSpacing(6)
-        self._clear.hide()
+        for action in (self._end, self._add, self._start, *for_selected):
+            action.hide()  # Which of them apply is not known until the quiz has loaded.
         self._show_tiles(True)
 
     def _show_tiles(self, is_tiled: bool) -> None:
@@ -119,9 +107,12 @@ class StudentMonitor(SubmissionListPage):
         self.table.setVisible(not is_tiled)
         relabel(self._switch, _("Show list") if is_tiled else _("Show tiles"))
 
-    def _describe(self, status: SubmissionStatusRow, separator: str) -> str:
+    def _build_tile(self, status: SubmissionStatusRow) -> StudentTile:
         row = self.rows.get(status.student)
-        return replace(row, notes=self._format_note(status)).describe(separator) if row else status.name
+        return build_quiz_tile(row) if row else StudentTile(status.student, status.name)
+
+    def _describe(self, status: SubmissionStatusRow, separator: str) -> str:
+        return replace(self._build_tile(status), note=self._format_note(status)).describe(separator)
 
     def _build_columns(self, context: PageContext) -> list[Column[SubmissionStatusRow]]:
         name, _username, status, submitted, _due, details = super()._build_columns(context)
@@ -145,7 +136,7 @@ class StudentMonitor(SubmissionListPage):
                 _("Last contact"), lambda row: format_duration(row.silent_ms), 105, lambda row: row.silent_ms
             ),
             self._live_column(
-                _("Points"), lambda row: row.points, 85, lambda row: self._totals.get(row.grading.student)
+                _("Points"), lambda row: row.points, 85, lambda row: self.live.totals.get(row.grading.student)
             ),
             replace(submitted, width=110, minor=True),
             details,
@@ -174,7 +165,7 @@ class StudentMonitor(SubmissionListPage):
         return Column(title, cell_text, width, right=True, key=sort_key)
 
     def _open_student(self, status: SubmissionStatusRow) -> None:
-        if self._tries is not None and status.submission is None:  # Practice leaves nothing to grade.
+        if status.is_practice and status.submission is None:  # Practice leaves nothing to grade.
             open_student(self.context, status.student, status.name)
         else:
             super()._open_student(status)
@@ -209,28 +200,17 @@ class StudentMonitor(SubmissionListPage):
         parts = (_("{label}: {value}").format(label=text, value=counts[text]) for text in sorted(counts))
         self._statuses.set_full_text("  ·  ".join(parts))
 
-    async def show_results(
-        self, results: QuizResults, totals: Mapping[int, int | None], tries: FirstTries | None
-    ) -> None:
-        """Show new results.
-
-        Args:
-            totals: Each student's points, or None if answers await grading.
-            tries: What to show instead of attempts, if it is a practice quiz.
-        """
-        self._results = results
-        self._totals = totals
-        self._tries = tries
-        self._answers = ClassAnswers(results)
-        if tries is not None:
-            self._use_practice_wording(tries)
-        self._extra = await load_extra_time(self._page.session, results.quiz.course)
-        hints = [_("Actions apply to the selected students, or to everyone listed if nobody is selected.")]
-        if results.quiz.settings.exam_mode:
+    async def show_quiz(self, live: LiveQuiz) -> None:
+        """Show new results."""
+        self.live = live
+        if live.tries is not None:
+            self._use_practice_wording(live.tries)
+        hints = [_("Actions apply to everyone listed. Select students for more actions.")]
+        if live.results.quiz.settings.exam_mode:
             hints.append(_("Exam mode cannot block other programs, other devices or a modified app."))
-        if tries is not None:
+        if live.tries is not None:
             hints = [_("First tries arrive when a student finishes or leaves the practice.")]
-        self._hint.setText(" ".join(hints))
+        self._hint_text = " ".join(hints)
         await self.poll()
 
     def _use_practice_wording(self, tries: FirstTries) -> None:
@@ -244,96 +224,17 @@ class StudentMonitor(SubmissionListPage):
         )
 
     async def poll(self) -> None:
-        """Update each student's live status, and submit overdue attempts on their behalf.
-
-        An attempt that has lost time is left open, because staff may still give that time back.
-        """
-        session = self._page.session
-        tasks = self._page.tasks
-        attempts = {
-            live.row.student: live
-            for live in await proctoring.load_live_attempts(session, self._results.quiz)
-        }
-        machines = tuple({live.presence.machine for live in attempts.values() if live.presence} - {0})
-        names = {row.machine: row.name for row in await session.query(list_machine_identities, machines)}
-        has_quorum = (await session.status()).quorum
-        if self._tries is None:
-            answers = await asyncio.to_thread(self._answers.summarise, attempts)
-        else:
-            answers = summarise_first_tries(self._tries, self._results)
-        rows = [
-            self._row(row, attempts.get(row.student), names, answers.get(row.student, ()))
-            for row in self._results.grading_list.rows
-        ]
-        self.rows = {row.grading.student: row for row in rows}
+        """Update each student's live status. See `LiveQuiz.poll`."""
+        live = self.live
+        await live.poll()
+        if live is not self.live:  # Newer results have arrived meanwhile.
+            return
+        self.rows = live.rows
         self.apply_filter()
         offline = _(
             "Not enough computers are online. Students who have started can continue; your actions wait."
         )
-        self._offline.set_message(offline if attempts and not has_quorum else "", "warning")
-        overdue = [
-            row.grading
-            for row in rows
-            if row.live and row.live.is_overdue and not row.live.lost_minutes and not row.grading.is_inactive
-        ]
-        if overdue and has_quorum and not tasks.is_running("collect"):
-            tasks.start(self._collect_answers(overdue), key="collect")
-
-    def _row(
-        self,
-        row: GradingRow,
-        live: LiveAttempt | None,
-        names: Mapping[int, str],
-        answers: tuple[AnswerSummary, ...],
-    ) -> MonitorRow:
-        quiz = self._results.quiz
-        histories = self._results.histories.get(row.student, [])
-        presence = live.presence if live else None
-        versions = [version for history in histories for version in history.versions]
-        exits = max(
-            [
-                presence.window_exits if presence else 0,
-                *(version.save.answers.window_exits for version in versions),
-            ]
-        )
-        extra = self._extra.get(row.student)
-        lost = live.lost_minutes if live else 0
-        is_start_missing = (live and live.is_start_missing) or any(
-            history.is_start_missing for history in histories
-        )
-        notes = (
-            (not row.has_signed_in, _("Has not signed in yet")),
-            (any(history.error for history in histories), _("Answers cannot be opened")),
-            (any(history.needs_choice for history in histories), _("Several versions")),
-            (any(history.has_late_answers for history in histories), _("Late answers")),
-            (self._tries and row.student in self._tries.unreadable, _("Some results cannot be opened")),
-            (is_start_missing, _("Start lost in a system recovery")),
-            (lost, _("{n} min lost").format(n=lost)),
-            (exits, ngettext("Left the window {n} time", "Left the window {n} times", exits).format(n=exits)),
-            (extra, _("{percent}% extra time").format(percent=extra)),
-        )
-        points = score = ""
-        if row.student in self._totals:
-            total = self._totals[row.student]
-            points = _("To grade") if total is None else format_points(total)
-            score = points if total is None else f"{points} / {format_points(row.points)}"
-        practice_status = None
-        if self._tries is not None and (tried := self._tries.by_student.get(row.student)):
-            tally = self._tries.tally(row.student)
-            points = score = f"{tally.correct} / {tally.total}" if tally.total else ""
-            is_complete = len(tried) >= self._tries.round_length
-            practice_status = (_("Practised"), "success") if is_complete else (_("Started"), "accent")
-        return MonitorRow(
-            row,
-            live,
-            row.student in quiz.sitting or not quiz.settings.exam_mode,
-            names.get(presence.machine, "") if presence else "",
-            points,
-            " · ".join(text for applies, text in notes if applies),
-            answers,
-            score,
-            practice_status,
-        )
+        self._offline.set_message(offline if live.lacks_quorum else "", "warning")
 
     def _scope(self) -> Sequence[MonitorRow]:
         statuses = self.table.selected_rows() or self.table.rows.rows
@@ -344,17 +245,17 @@ class StudentMonitor(SubmissionListPage):
 
     def _can_start(self, row: MonitorRow) -> bool:
         used = 0 if row.live is None else row.live.row.number - (row.is_open and row.live.is_start_missing)
-        has_attempts = used < self._results.quiz.allowed_attempts(row.grading.student)
+        has_attempts = used < self.live.results.quiz.allowed_attempts(row.grading.student)
         return has_attempts and not row.is_admitted and row.grading.has_signed_in and row.grading.is_assigned
 
     def _can_end(self, row: MonitorRow) -> bool:
-        return row.is_running or row.is_reopened or row.grading.student in self._results.quiz.sitting
+        return row.is_running or row.is_reopened or row.grading.student in self.live.results.quiz.sitting
 
     def _update_actions(self) -> None:
         if not self.rows:
             return
-        settings = self._results.quiz.settings
-        is_instructor = self._results.grading_list.course.is_staff
+        settings = self.live.results.quiz.settings
+        is_instructor = self.live.results.grading_list.course.is_staff
         selected = self.table.selected_rows()
         legend = _(
             "✓ correct    ✗ incorrect, or the letter that was chosen    ½ partly correct    • not marked"
@@ -372,16 +273,17 @@ class StudentMonitor(SubmissionListPage):
             ),
             (
                 self._set_extra,
-                settings.minutes and is_instructor and not settings.practice,
-                selected and self._scope(),
+                selected and settings.minutes and is_instructor and not settings.practice,
+                self._scope(),
             ),
-            (self._collect, is_running, self._targets(lambda row: row.is_disconnected)),
+            (self._collect, selected and is_running, self._targets(lambda row: row.is_disconnected)),
             (self._end, is_running or can_end, self._targets(self._can_end)),
-            (self._reopen, not settings.practice, self._targets(lambda row: row.is_submitted)),
+            (self._reopen, selected and not settings.practice, self._targets(lambda row: row.is_submitted)),
             (self._clear, selected, selected),
         ):
             action.setVisible(bool(is_offered))
             action.setEnabled(bool(students))
+        self._hint.setText("" if selected else self._hint_text)
         count = len(self._interrupted())
         text = ngettext(
             "{n} student has lost time to an interruption.",
@@ -395,7 +297,7 @@ class StudentMonitor(SubmissionListPage):
 
     def _ask_start(self) -> None:
         page = self._page
-        quiz = self._results.quiz
+        quiz = self.live.results.quiz
         text = _(
             "These students can open the questions. If anyone is absent, select only those who are here."
         )
@@ -407,7 +309,7 @@ class StudentMonitor(SubmissionListPage):
         dialog.tasks.start(self._warn_of_unconfirmed(dialog))
 
     async def _warn_of_unconfirmed(self, dialog: StudentActionDialog) -> None:
-        rows = await self._page.session.query(list_stale_students, self._results.quiz.course)
+        rows = await self._page.session.query(list_stale_students, self.live.results.quiz.course)
         names = [row.name for row in rows if row.is_withheld and row.student in dialog.students]
         if names:
             text = _("{names} cannot open the exam until you choose Restore access on your Dashboard.")
@@ -416,7 +318,7 @@ class StudentMonitor(SubmissionListPage):
 
     def _ask_end(self) -> None:
         page = self._page
-        quiz = self._results.quiz
+        quiz = self.live.results.quiz
         text = _("Attempts in progress are submitted as they are.")
         dialog = StudentActionDialog(page, "end_exam", _("End now"), text, self._targets(self._can_end))
 
@@ -430,7 +332,7 @@ class StudentMonitor(SubmissionListPage):
     def ask_end_quiz(self) -> None:
         """Offer to close the quiz and end every attempt, after which the correct answers are shown."""
         page = self._page
-        quiz = self._results.quiz
+        quiz = self.live.results.quiz
         students = [row.grading.student for row in self.rows.values() if self._can_end(row)]
         text = _(
             "Attempts in progress are submitted as they are, and the quiz closes. Students then see the "
@@ -455,7 +357,7 @@ class StudentMonitor(SubmissionListPage):
 
         Until it is submitted, such an attempt may count as missing work.
         """
-        quiz = self._results.quiz
+        quiz = self.live.results.quiz
         overdue = {
             row.grading.student
             for row in self.rows.values()
@@ -466,15 +368,18 @@ class StudentMonitor(SubmissionListPage):
             await confirm_edits(dialog, self._page.context, quiz.course, edit)
 
     def _ask_reopen(self) -> None:
-        ReopenDialog(self._page, self._results.quiz, self._targets(lambda row: row.is_submitted)).open()
+        ReopenDialog(self._page, self.live.results.quiz, self._targets(lambda row: row.is_submitted)).open()
 
     def _ask_time(self) -> None:
-        AddTimeDialog(self._page, self._results.quiz, self._targets(lambda row: row.is_running)).open()
+        AddTimeDialog(self._page, self.live.results.quiz, self._targets(lambda row: row.is_running)).open()
 
     def _ask_extra(self) -> None:
         students = [row.grading for row in self._scope()]
         ExtraTimeDialog(
-            self._page, self._results.quiz.course, students, self._extra.get(students[0].student, 0)
+            self._page,
+            self.live.results.quiz.course,
+            students,
+            self.live.extra_time.get(students[0].student, 0),
         ).open()
 
     def _ask_collect(self) -> None:
@@ -486,33 +391,10 @@ class StudentMonitor(SubmissionListPage):
 
         async def collect() -> None:
             await self._confirm_submission(dialog, dialog.students)
-            await self._collect_answers(students)
+            await self.live.collect(students)
 
         dialog.on_submit = collect
         dialog.open()
-
-    async def _collect_answers(self, students: Sequence[GradingRow]) -> None:
-        session = self._page.session
-        quiz = self._results.quiz
-        names = {row.student: row.name for row in students}
-        attempts = [
-            history
-            for student in names
-            for history in await load_attempt_histories(session, quiz, student)
-            if history.row.submission is None
-        ]
-        if not all(item.state.is_settled for item in await collect_attempts(session, quiz, attempts)):
-            report_waiting(self._page)
-        missing = [
-            names[history.row.student]
-            for history in attempts
-            if not any(version.is_collectable for version in history.versions)
-        ]
-        if missing:
-            raise InvalidInputError(
-                _("No saved answers were found for {names}.").format(names=", ".join(missing)),
-                hint=_("Turn on the computers that they used."),
-            )
 
     async def _give_back(self) -> None:
         for live in self._interrupted():

@@ -15,7 +15,7 @@ from lms_desktop.client.grading.quizzes.script_questions import count_progress
 from lms_desktop.client.grading.release.automatic_release import set_automatic_release
 from lms_desktop.client.grading.release.grade_release import preview_release
 from lms_desktop.client.quizzes.publishing import load_quiz
-from lms_desktop.client.tutor.first_tries import FirstTries, load_first_tries
+from lms_desktop.client.tutor.first_tries import FirstTries
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.courses.work_kinds import WorkKind
 from lms_desktop.school.quizzes.quiz_records import QuizReleaseState
@@ -23,6 +23,7 @@ from lms_desktop.views.coursework.quiz_monitor import StudentMonitor
 from lms_desktop.views.grade_changes.preview import GradeChangesDialog
 from lms_desktop.views.grade_changes.release_dialogs import ReleaseDialog
 from lms_desktop.views.quizzes.monitor.dialogs import report_waiting
+from lms_desktop.views.quizzes.monitor.live_quiz import POLL_MS, LiveQuiz
 from lms_desktop.views.quizzes.monitor.paper_progress import (
     ScriptQueueButtons,
     describe_unclear,
@@ -32,7 +33,6 @@ from lms_desktop.views.quizzes.monitor.paper_progress import (
 from lms_desktop.views.quizzes.monitor.published_questions import PublishedQuestionsTab
 from lms_desktop.views.quizzes.monitor.questions import ItemAnalysisTab
 from lms_desktop.views.quizzes.monitor.quiz_answers import BackgroundScoring
-from lms_desktop.views.quizzes.monitor.students import LIVE_POLL_MS, POLL_MS
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.bar_chart import BarChart, percent_histogram
 from lms_desktop.views.widgets.common import Banner, Card, button, hbox, label, wrap_layout
@@ -53,11 +53,11 @@ class QuizResultTabs:
         self._assignment = assignment
         self.session = page.session
         self.tasks = page.tasks
-        self._scoring = BackgroundScoring(page, assignment, releases=True)
+        self._scoring = BackgroundScoring(page, assignment)
         self.counts = label("", "muted", wrap=True)
         self._automatic = check_box("monitor.automatic", _("Release scores as they arrive"))
         self._automatic.setToolTip(
-            _("While this page is open, each student gets their score unless you mark it by hand.")
+            _("While you are signed in, each student gets their score unless you mark it by hand.")
         )
         self._automatic.clicked.connect(
             lambda is_on: self.tasks.start(self._set_automatic(is_on), key="automatic")
@@ -110,23 +110,21 @@ class QuizResultTabs:
         return self.release if self.release.isEnabled() else None
 
     async def load(self) -> None:
-        results = await self._scoring.scorer.load()
-        tries = None
-        totals: Mapping[int, int | None] = {}
-        if results.quiz.settings.practice:
-            tries = await load_first_tries(self.session, results)
+        live = await LiveQuiz.load(self._page, self._scoring.scorer)
+        results = live.results
+        tries = live.tries
+        if tries is not None:
             self._show_first_tries(results, tries)
         else:
-            totals = await asyncio.to_thread(_totals, results)
-            await self._show_counts(results, totals)
-            self._show_summary(results, totals)
+            await self._show_counts(results, live.totals)
+            self._show_summary(results, live.totals)
             self._show_release_state(results)
             self._show_kept(await asyncio.to_thread(results.count_outdated))
         self.questions.show_results(results, await asyncio.to_thread((tries or results).analyse))
         self.published.show_results(results)
         self.unscored.set_message(describe_unscored(results), "warning")
         if self.students is not None:
-            await self.students.show_results(results, totals, tries)
+            await self.students.show_quiz(live)
             if not self._timer.isActive():
                 self._timer.start()
         self._scoring.request()
@@ -246,8 +244,7 @@ class QuizResultTabs:
 
     async def _poll_students(self, students: StudentMonitor) -> None:
         await students.poll()
-        is_live = any(row.is_running and not row.is_disconnected for row in students.rows.values())
-        self._timer.start(LIVE_POLL_MS if is_live else POLL_MS)
+        self._timer.start(students.live.poll_ms)
 
     async def _prepare_release(self) -> None:
         await self._scoring.finish()
@@ -263,18 +260,3 @@ class QuizResultTabs:
         self._timer.stop()
         if self._polling is not None:
             self._polling.cancel()
-
-
-def _totals(results: QuizResults) -> dict[int, int | None]:
-    """Return each student's points by ID, including any adjustment by a grader."""
-    counted = results.all_counted()
-    grades = {
-        row.student: row.saved_grade.points
-        for row in results.grading_list.rows
-        if row.saved_grade and not row.is_outdated
-    }
-    scale = results.grading_list.row.content.scale
-    return {
-        student: grades.get(student, attempt.total and scale.apply(attempt.total))
-        for student, attempt in counted.items()
-    }

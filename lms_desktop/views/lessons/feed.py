@@ -9,6 +9,7 @@ from lms_desktop.client.connection.link import ConnectionChanged, Event
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.plan import Plan, load_published_plan
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.lessons.steps import STEP_CHANGES, LessonStep, load_step
 from lms_desktop.client.lessons.teaching import PollCounter
 from lms_desktop.protocol.local import Changed
@@ -34,7 +35,7 @@ class LessonFeed(QObject):
     def __init__(self, parent: QObject, context: PageContext, course: int) -> None:
         super().__init__(parent)
         self._session = context.session
-        self._course = course
+        self.course_id = course
         self._interval_ms = context.intervals.answer_poll_ms
         self._tasks = TaskScope(context.messages)
         self._loading = asyncio.Lock()
@@ -63,9 +64,9 @@ class LessonFeed(QObject):
         """Load the step and its answers now. Raises `ClientError`."""
         session = self._session
         async with self._loading:
-            step = await load_step(session, self._course)
+            step = await load_step(session, self.course_id)
             self.plan = step.plan or await load_published_plan(
-                session, await get_course(session, self._course)
+                session, await get_course(session, self.course_id)
             )
             counter = None
             if step.poll is not None:
@@ -86,14 +87,18 @@ class LessonFeed(QObject):
             return
         if self.step.poll is not None:
             self._timer.start(self._interval_ms * (1 if self.step.poll.is_open else REVEALED_SLOWDOWN))
-        if self.step.expires_at is not None:
-            self._expiry.set_deadline(self.step.expires_at)
+        deadlines = [] if self.step.expires_at is None else [self.step.expires_at]
+        item = self.step.item
+        if item is not None and (opens := item.summary.opens) is not None and opens > now_ms():
+            deadlines.append(opens)  # The projector shows it from then on.
+        if deadlines:
+            self._expiry.set_deadline(min(deadlines))
 
     def _on_event(self, event: Event) -> None:
         match event:
             case Changed():
                 changes = ChangeSet(map(ChangeScope._make, event.scopes or [(event.flags, None, None, None)]))
-                if changes.select(STEP_CHANGES, course=self._course):
+                if changes.select(STEP_CHANGES, course=self.course_id):
                     self._reload.schedule()
             case ConnectionChanged(connected=True):
                 self._reload.schedule()

@@ -2,7 +2,6 @@
 
 import contextlib
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from functools import partial
 
 from PySide6.QtCore import Qt, QTimer
@@ -11,35 +10,41 @@ from PySide6.QtWidgets import QHBoxLayout, QMenu
 
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.groups import load_course_groups
-from lms_desktop.client.errors import ClientError, InvalidInputError
-from lms_desktop.client.formatting import format_time_ago, now_ms
+from lms_desktop.client.courses.plan import PlanItem
+from lms_desktop.client.errors import CannotDecryptError, ClientError, InvalidInputError
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
+from lms_desktop.client.grading.release.automatic_release import set_automatic_release
 from lms_desktop.client.lessons import teaching
 from lms_desktop.client.lessons.class_state import (
-    ClassState,
     list_followable_work,
     list_taught_students,
-    load_class_state,
-    progress_badge,
 )
+from lms_desktop.client.lessons.projected import can_project
 from lms_desktop.client.lessons.questions import PollQuestion
-from lms_desktop.client.plan.plan_labels import item_icon
-from lms_desktop.client.workspaces.presence import HelpRequest, StudentActivity, lower_hand
-from lms_desktop.i18n import N_, _, ngettext, pgettext
+from lms_desktop.client.lessons.steps import LessonStep
+from lms_desktop.client.workspaces.presence import HelpRequest, lower_hand
+from lms_desktop.i18n import N_, _, pgettext
 from lms_desktop.protocol.local import OutboxItem
+from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.courses.courses import CourseRow, MemberRow
-from lms_desktop.school.courses.plan import NO_SECTION
 from lms_desktop.school.lessons import LessonPoll
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.attendance.routes import lesson_route
 from lms_desktop.views.end_lesson import end_lesson_button
 from lms_desktop.views.lessons.ask_dialog import AskDialog
+from lms_desktop.views.lessons.class_progress import ClassProgress, name_computer
 from lms_desktop.views.lessons.feed import LessonFeed
 from lms_desktop.views.lessons.history import PollHistoryDialog
+from lms_desktop.views.lessons.page_turner import PageTurner
 from lms_desktop.views.lessons.poll_panel import KEY_TASK, LessonAction, PollButtons, PollPanel
-from lms_desktop.views.lessons.projector import LessonScreen, ProjectorWindow, public_items
+from lms_desktop.views.lessons.projector import LessonScreen, ProjectorWindow
 from lms_desktop.views.lessons.saved_work import SavedWorkDialog
-from lms_desktop.views.lessons.tiles import ClassTiles, StudentTile
+from lms_desktop.views.lessons.show_menu import fill_show_menu
+from lms_desktop.views.lessons.student_tile import StudentTile
+from lms_desktop.views.lessons.tiles import ClassTiles
 from lms_desktop.views.quizzes.monitor.dialogs import send
 from lms_desktop.views.quizzes.monitor.students import format_duration
 from lms_desktop.views.screen.group_filter import GroupFilter
@@ -58,7 +63,6 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.lists import attach_lazy_menu
@@ -67,26 +71,31 @@ from lms_desktop.views.workspaces.collect_dialog import CollectDialog
 CLASS_POLL_MS = 3_000
 SHOWN_TITLE_PX = 170
 NARROW_PX = 1_100
-
-
-def _name_computer(activity: StudentActivity) -> str:
-    """A computer's bare name, such as "B", could be taken for an answer."""
-    return _("on {computer}").format(computer=activity.computer) if activity.computer else ""
+_QUIZ_CHANGES = Changes.QUIZZES | Changes.TUTOR
+"""Attempts, and the results of practice."""
 
 
 class LiveLessonPage(Page):
-    """`route.key` is the course's ID. `route.item` may be that of the assignment to follow.
+    """`route.key` is the course's ID. `route.item` may be that of the assignment or quiz to follow.
 
     The page keeps nothing of its own, so a colleague sees the same lesson, and the teacher can continue on
     another computer. In projector mode, a `LessonScreen` replaces the tiles and the teacher's chart.
     """
 
-    reload_on = Changes.SUBMISSIONS | Changes.ASSIGNMENTS | Changes.PEOPLE | Changes.COURSES | Changes.GRADES
+    reload_on = (
+        Changes.SUBMISSIONS
+        | Changes.ASSIGNMENTS
+        | Changes.PEOPLE
+        | Changes.COURSES
+        | Changes.GRADES
+        | _QUIZ_CHANGES
+    )
     can_project = True
     needs_full_width = True
     shortcut_help = (
         (N_("Enter"), N_("Open the student's saved work")),
         ("Alt+Enter", N_("Open the student's page")),
+        ("PgUp, PgDown", N_("Turn the projected page")),
     )
 
     _course: CourseRow
@@ -94,12 +103,13 @@ class LiveLessonPage(Page):
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self.course_id = self._course_id = route.key
-        self._followed: int | None = route.item
-        """The ID of the assignment whose progress the tiles show, 0 for none, or None for the shown one."""
-        self._wanted = 0
-        self._work: GradingList | None = None
+        self._followed: int = route.item or 0
+        """The ID of the assignment or quiz whose progress the tiles show, or 0."""
+        self._last_work = 0
+        self._followable: dict[int, AssignmentRow] = {}
+        self._progress = ClassProgress(self, route.key)
+        self._step: LessonStep | None = None
         self._students: Sequence[MemberRow] = ()
-        self._state: ClassState | None = None
         self._is_projecting = False
         self._is_waiting = False
         self.feed = LessonFeed(self, context, route.key)
@@ -131,7 +141,7 @@ class LiveLessonPage(Page):
         self._timer.start()
 
     def _build_header(self) -> FlowLayout:
-        self._summary = label("", "muted")
+        self._summary = ElidedLabel("", "muted")
         self._attendance = button(
             _("A&ttendance"),
             "live.attendance",
@@ -152,11 +162,8 @@ class LiveLessonPage(Page):
         self._shown = attach_lazy_menu(
             button(_("&Show the class"), "live.show", icon_name="send"), self._fill_items
         )
-        self._follow = DropDown("live.follow", _("Assignment to follow"))
-        self._follow.addItem(_("No assignment"), 0)
-        self._follow.elide_to(22)
-        self._follow.activated.connect(lambda: self._follow_work(self._follow.currentData()))
-        self._follow_row = wrap_layout(hbox(8, label(_("Progress in"), "muted"), self._follow))
+        self._turner = PageTurner(self)
+        self._more = attach_lazy_menu(button(_("&More"), "live.more", kind="quiet"), self._fill_more)
         self._collect = button(
             _("&Collect work ..."),
             "live.collect",
@@ -183,7 +190,8 @@ class LiveLessonPage(Page):
         self._tool_labels = {
             tool: tool.text().strip() for tool in (self._collect, self._grade, self._history)
         }
-        controls = (self._shown, self._follow_row, self._groups, self._collect, self._grade, self._history)
+        tools = (self._collect, self._grade, self._history)
+        controls = (self._shown, self._turner, self._groups, *tools, self._more)
         return FlowLayout(*controls, align_left=True)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
@@ -217,41 +225,47 @@ class LiveLessonPage(Page):
             await self.feed.load()
         self._is_waiting = await teaching.has_waiting_step(session)
         await self._load_work()
-        await self._poll_class()
+        await self._load_class()
+
+    async def apply_changes(self, changes: ChangeSet) -> None:
+        """Reload only the followed work if just students' work has changed."""
+        if changes.select(Changes.ASSIGNMENTS | Changes.PEOPLE | Changes.COURSES):
+            await self.load()
+        elif self._progress.quiz is not None or changes.select(~_QUIZ_CHANGES):
+            await self._load_work()
+            await self._load_class()
 
     async def _load_work(self) -> None:
-        titles = {
-            row.assignment: row.content.title
-            for row in await list_followable_work(self.session, self._course_id)
-        }
-        self._wanted = self._choose_work()
-        followed = self._wanted if self._wanted in titles else 0
-        entries = [(title, number) for number, title in titles.items()]
-        if entries != [
-            (self._follow.itemText(at), self._follow.itemData(at)) for at in range(1, self._follow.count())
-        ]:
-            self._follow.replace_items(entries)  # Only then, because it would disturb the open list.
-        self._follow.setCurrentIndex([0, *titles].index(followed))
-        previous = self._work if self._work and self._work.row.assignment == followed else None
-        work = (
-            await load_grading_list(self.session, assignment=followed, previous=previous)
-            if followed
-            else None
-        )
-        if previous is None and self._state is not None:
-            self._state = replace(self._state, activity={})
-        self._work = work
-
-    def _choose_work(self) -> int:
-        shown = self.feed.step.item
-        if self._followed is None:
-            return shown.record if shown else 0
-        return self._followed
+        rows = await list_followable_work(self.session, self._course_id)
+        self._followable = {row.assignment: row for row in rows}
+        try:
+            await self._progress.follow(self._followable.get(self._followed))
+        except CannotDecryptError as error:  # The lesson goes on without this work.
+            await self._progress.follow(None)
+            self.messages.error(error, "live.follow")
 
     def _on_step(self) -> None:
+        step = self.feed.step
+        if step is not self._step:
+            self._step = step
+            self._follow_step(step)
+            self.tasks.start(self._load_attendance(), key="attendance")
         self._show()
-        if self.is_loaded and self._choose_work() != self._wanted:  # A colleague has shown another item.
-            self.refresh_if_idle()
+
+    def _follow_step(self, step: LessonStep) -> None:
+        """Follow work when it is shown, here or by a colleague. The route's work comes first on opening."""
+        if step.last_work in (0, self._last_work):
+            return
+        self._last_work = step.last_work
+        if not self.is_loaded:
+            self._followed = self._followed or step.last_work
+        elif step.last_work != self._followed:
+            self._follow_work(step.last_work)
+
+    async def _load_attendance(self) -> None:
+        with contextlib.suppress(ClientError):  # The status bar reports a lost connection.
+            await self._progress.load_attendance(self.feed.counter)
+            self._show()
 
     def _on_timer(self) -> None:
         if self.is_loaded and not (self.tasks.is_running("poll") or self.tasks.is_running("load")):
@@ -259,14 +273,14 @@ class LiveLessonPage(Page):
 
     async def _poll_quietly(self) -> None:
         with contextlib.suppress(ClientError):  # The status bar reports a lost connection.
-            await self._poll_class()
-
-    async def _poll_class(self) -> None:
-        work = self._work
-        state = await load_class_state(self.session, self._course_id, work)
-        if work is self._work:
-            self._state = state
+            await self._progress.poll()
             self._show()
+        quiz = self._progress.quiz
+        self._timer.setInterval(CLASS_POLL_MS if quiz is None else quiz.poll_ms)
+
+    async def _load_class(self) -> None:
+        await self._progress.load_state()
+        self._show()
 
     def on_outbox_item(self, item: OutboxItem) -> None:
         if self._is_waiting:
@@ -288,6 +302,7 @@ class LiveLessonPage(Page):
     def close_page(self) -> None:
         self._timer.stop()
         self.feed.stop()
+        self.screen_view.item.show_item(None)
         super().close_page()
 
     # Showing
@@ -304,21 +319,16 @@ class LiveLessonPage(Page):
 
     @property
     def _hands(self) -> list[HelpRequest]:
-        students = {member.person for member in self._members}
-        return (
-            [hand for hand in self._state.hands if hand.activity.student in students] if self._state else []
-        )
+        return self._progress.list_hands(self._members)
 
     def _show(self) -> None:
-        if self._state is None:
+        if self._progress.state is None:
             return
-        rows = {row.student: row for row in self._work.rows} if self._work else {}
-        queue = [hand.activity.student for hand in self._hands]
-        tiles = [
-            self._build_tile(self._state, member, rows.get(member.person), queue) for member in self._members
-        ]
+        tiles = self._progress.build_tiles(self._members, self.feed.counter)
         self.tiles.set_tiles(tiles)
-        self._show_summary(self._state, tiles, rows)
+        self._summary.set_full_text(
+            "  ·  ".join(filter(None, (self._progress.summarise(tiles), self._work_title)))
+        )
         self._show_queue()
         self._show_controls()
         counter = self.feed.counter
@@ -326,53 +336,14 @@ class LiveLessonPage(Page):
         if counter is not None and not self._is_projecting:
             self.panel.show_poll(counter, can_teach=self._can_teach)
 
-    def _build_tile(
-        self, state: ClassState, member: MemberRow, row: GradingRow | None, queue: list[int]
-    ) -> StudentTile:
-        student = member.person
-        counter = self.feed.counter
-        response = counter.responses.get(student) if counter else None
-        activity = state.activity.get(student)
-        return StudentTile(
-            student,
-            member.name,
-            is_here=state.is_here(student) or response is not None,
-            hand=queue.index(student) + 1 if student in queue else 0,
-            status=progress_badge(row, activity.presence) if row and activity else ("", ""),
-            tests=activity.presence.tests if activity else None,
-            detail=self._describe_activity(activity) if activity else "",
-            answer=counter.poll.describe(response) if counter and response else "",
-            is_correct=counter.verdicts.get(student) if counter else None,
-        )
-
-    def _describe_activity(self, activity: StudentActivity) -> str:
-        presence = activity.presence
-        now = now_ms()
-        count = presence.unsynced
-        parts = (
-            ngettext("{n} file not synced", "{n} files not synced", count).format(n=count) if count else "",
-            _name_computer(activity) if presence.is_present else "",
-            format_time_ago(min(presence.saved_at, now), self.context.zone, now) if presence.saved_at else "",
-        )
-        return "  ·  ".join(filter(None, parts))
-
-    def _show_summary(
-        self, state: ClassState, tiles: Sequence[StudentTile], rows: dict[int, GradingRow]
-    ) -> None:
-        parts = [
-            _("{present} of {count} here").format(
-                present=sum(tile.is_here for tile in tiles), count=len(tiles)
-            )
-        ]
-        if rows:
-            students = [
-                tile.student for tile in tiles if tile.student in state.activity and tile.student in rows
-            ]
-            submitted = {student for student in students if rows[student].current_submission is not None}
-            working = {student for student in students if state.activity[student].presence.has_started}
-            text = _("{started} started  ·  {submitted} submitted")
-            parts.append(text.format(started=len(working | submitted), submitted=len(submitted)))
-        self._summary.setText("  ·  ".join(parts))
+    @property
+    def _work_title(self) -> str:
+        """The title of the followed work, unless the Show button has it or it could name students."""
+        work = self._progress.work
+        shown = self.feed.step.item
+        if work is None or self._is_projecting or (shown and shown.record == work.row.assignment):
+            return ""
+        return work.row.content.title
 
     def _show_queue(self) -> None:
         hands = self._hands
@@ -384,7 +355,7 @@ class LiveLessonPage(Page):
             for position, hand in enumerate(hands, 1):
                 activity = hand.activity
                 where = ", ".join(
-                    filter(None, (_name_computer(activity), format_duration(activity.waited_ms)))
+                    filter(None, (name_computer(activity), format_duration(activity.waited_ms)))
                 )
                 parts.append(f"{position}. {names[activity.student]} ({where})")
         self._queue.set_full_text("  ·  ".join(parts))
@@ -406,9 +377,13 @@ class LiveLessonPage(Page):
         is_private = not self._is_projecting
         self._attendance.setVisible(self._course.is_staff and is_private)
         self._history.setVisible(self._course.is_staff and self.session.supports(LessonPoll) and is_private)
-        self._follow_row.setVisible(self._follow.count() > 1 and is_private)
-        self._collect.setVisible(self._work is not None)
-        self._grade.setVisible(self._work is not None and is_private)
+        work = self._progress.work
+        self._more.setVisible(bool(self._followable) and is_private)
+        self._collect.setVisible(work is not None and work.row.quiz is None)
+        self._grade.setVisible(
+            work is not None and not (work.row.quiz and work.row.quiz.practice) and is_private
+        )
+        self._show_turner()
         text = _("&Show the class")
         item = self.feed.step.item
         # The title of work for selected students can name them.
@@ -451,54 +426,78 @@ class LiveLessonPage(Page):
             await teaching.close_poll(self.session, self.feed.step.poll)
 
     def _fill_items(self, menu: QMenu) -> None:
-        plan = self.feed.plan
-        assert plan is not None
-        if self.feed.step.item is not None:
-            menu.addAction(icon("close"), _("Stop showing"), partial(self._show_item, 0, 0)).setObjectName(
-                "live.show.0"
-            )
-            menu.addSeparator()
-        items = public_items(plan) if self._is_projecting else plan.items
-        current = self.feed.step.item.section if self.feed.step.item else plan.current_section(now_ms())
-        submenus = {NO_SECTION: menu, current: menu}
-        for item in sorted(
-            (item for item in items if not item.is_heading), key=lambda item: item.section != current
-        ):
-            if item.section not in submenus:
-                section = plan.find(item.section)
-                submenus[item.section] = QMenu(escape_mnemonics(section.title if section else ""), menu)
-                menu.addMenu(submenus[item.section])
-            show = partial(self._show_item, item.plan_id, item.record if item.is_coursework else 0)
-            action = submenus[item.section].addAction(
-                icon(item_icon(item)), escape_mnemonics(item.title), show
-            )
-            action.setObjectName(f"live.show.{item.plan_id}")
-        if menu.isEmpty():
-            menu.addAction(_("Nothing is published yet")).setEnabled(False)
+        feed = self.feed
+        assert feed.plan is not None
+        fill_show_menu(menu, feed.plan, feed.step.item, self._show_item, is_projected=self._is_projecting)
 
-    def _show_item(self, plan_id: int, assignment: int) -> None:
-        self._act(partial(teaching.show_item, self.session, self._course_id, plan_id))
-        if assignment:
-            self._follow_work(assignment)
+    def _show_item(self, item: PlanItem | None) -> None:
+        self._act(partial(teaching.show_item, self.session, self._course_id, item.plan_id if item else 0))
+        if item is None:
+            return
+        if item.record in self._followable:
+            self._follow_work(item.record)
+        if not can_project(item, now_ms()) and (self._is_projecting or self._find_projector()):
+            self.messages.info(_("The projector shows only items that are open to the whole class."))
+
+    def _fill_more(self, menu: QMenu) -> None:
+        quiz = self._progress.quiz
+        if quiz is not None:
+            self._add_quiz_actions(menu, quiz.results)
+        choices = QMenu(_("Progress in"), menu)
+        menu.addMenu(choices)
+        titles = {number: row.content.title for number, row in self._followable.items()}
+        followed = self._followed if self._followed in titles else 0
+        for number, title in {0: _("No assignment"), **titles}.items():
+            action = choices.addAction(escape_mnemonics(title), partial(self._follow_work, number))
+            action.setObjectName(f"live.follow.{number}")
+            action.setCheckable(True)
+            action.setChecked(number == followed)
+
+    def _add_quiz_actions(self, menu: QMenu, results: QuizResults) -> None:
+        quiz = results.quiz
+        attempts = partial(self.context.navigate, Route("coursework", quiz.assignment))
+        menu.addAction(_("Attempts"), attempts).setObjectName("live.attempts")
+        if self._can_teach and not quiz.settings.practice:
+            is_on = results.release.is_automatic
+            switch = partial(set_automatic_release, self.session, quiz, is_on=not is_on)
+            action = menu.addAction(
+                _("Release scores as they arrive"), lambda: self.tasks.start(send(self, switch()))
+            )
+            action.setObjectName("live.automatic")
+            action.setCheckable(True)
+            action.setChecked(is_on)
+        menu.addSeparator()
 
     def _follow_work(self, assignment: int) -> None:
         self._followed = assignment
         self.rerouted.emit(Route("live", self._course_id, self._course.content.title, assignment))
         self.refresh()
 
+    def _list_projectors(self) -> list[ProjectorWindow]:
+        return [window for window in self.context.shell.findChildren(ProjectorWindow) if window.isVisible()]
+
+    def _find_projector(self) -> ProjectorWindow | None:
+        return next((window for window in self._list_projectors() if window.course == self._course_id), None)
+
+    def _show_turner(self) -> None:
+        item = None
+        if self.feed.counter is None and self.feed.step.item is not None:
+            projector = self._find_projector()
+            item = (projector.lesson if projector else self.screen_view).item
+        self._turner.follow(item)
+
     def _project(self) -> None:
         """Open or close the lesson on another screen. With only one screen, switch projector mode."""
-        shell = self.context.shell
-        windows = [window for window in shell.findChildren(ProjectorWindow) if window.isVisible()]
-        for window in windows:
+        was_open = self._find_projector() is not None
+        for window in self._list_projectors():
             window.close()
-        if any(window.course == self._course_id for window in windows):
-            return
         others = [screen for screen in QGuiApplication.screens() if screen is not self.screen()]
-        if others and not self._is_projecting:
-            ProjectorWindow(shell, self.context, self._course_id).show_on(others[0])
-        else:
-            self.context.toggle_projector()
+        if not was_open:
+            if others and not self._is_projecting:
+                ProjectorWindow(self.context.shell, self.context, self._course_id).show_on(others[0])
+            else:
+                self.context.toggle_projector()
+        self._show_turner()
 
     def _lower_first(self) -> None:
         self._lower_hands(self._hands[:1])
@@ -507,7 +506,7 @@ class LiveLessonPage(Page):
         async def lower() -> None:
             for hand in hands:
                 await send(self, lower_hand(self.session, hand.row, hand.activity))
-            await self._poll_class()
+            await self._load_class()
 
         if not self.tasks.is_running("lower"):
             self.tasks.start(lower(), key="lower")
@@ -519,7 +518,7 @@ class LiveLessonPage(Page):
     async def _show_work(self, tile: StudentTile) -> None:
         """Open the work that a student wants help with, or else the followed one, or else their page."""
         hands = [hand for hand in self._hands if hand.activity.student == tile.student]
-        work = self._work
+        work = self._progress.work
         if hands and (work is None or work.row.assignment != hands[0].row.assignment):
             work = await load_grading_list(
                 self.session, assignment=hands[0].row.assignment, students=[tile.student]
@@ -529,6 +528,12 @@ class LiveLessonPage(Page):
             open_student(self.context, tile.student, tile.name)
             return
         grading = Route("grading", work.row.assignment, work.row.content.title, tile.student)
+        if work.row.quiz is not None:  # The tile itself has the answers of an attempt in progress.
+            if row.has_submitted and not work.row.quiz.practice:
+                self.context.navigate(grading)
+            else:
+                open_student(self.context, tile.student, tile.name)
+            return
         actions: dict[str, tuple[str, Callable[[], object]]] = {
             "student": (_("Student's page"), partial(open_student, self.context, tile.student, tile.name)),
             "grade": (pgettext("verb", "Grade"), partial(self.context.navigate, grading)),
@@ -539,19 +544,17 @@ class LiveLessonPage(Page):
         SavedWorkDialog(self, work, row, actions).open()
 
     def _collect_all(self) -> None:
-        if self._work is not None:
+        if (work := self._progress.work) is not None:
             students = {member.person for member in self._members}
             rows = [
-                row
-                for row in self._work.rows
-                if row.student in students and row.is_listed and not row.is_inactive
+                row for row in work.rows if row.student in students and row.is_listed and not row.is_inactive
             ]
-            self._collect_from(self._work, rows)
+            self._collect_from(work, rows)
 
     def _collect_from(self, work: GradingList, rows: Sequence[GradingRow]) -> None:
         CollectDialog(self, work, rows, hide_names=self._is_projecting).open()
 
     def _open_grading(self) -> None:
-        if self._work is not None:
-            row = self._work.row
+        if (work := self._progress.work) is not None:
+            row = work.row
             self.context.navigate(Route("grading", row.assignment, row.content.title))

@@ -1,26 +1,25 @@
 """What the class sees on the projector. It has no names, no drafts, and no key or bars before Reveal."""
 
 from collections.abc import Sequence
+from functools import partial
 
 from PySide6.QtCore import QEvent, QObject, Qt, QTimer
-from PySide6.QtGui import QCloseEvent, QResizeEvent, QScreen
+from PySide6.QtGui import QCloseEvent, QGuiApplication, QResizeEvent, QScreen
 from PySide6.QtWidgets import QFrame, QWidget
 
-from lms_desktop.client.courses.course import get_course
-from lms_desktop.client.courses.plan import Plan, PlanItem, load_published_plan
+from lms_desktop.client.courses.plan import Plan, PlanItem
 from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.lessons.projected import can_project, public_items
 from lms_desktop.client.lessons.teaching import PollCounter
-from lms_desktop.client.plan.plan_labels import item_icon
 from lms_desktop.i18n import _
-from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.lessons.chart import PollChart, ShareBar, describe_count
 from lms_desktop.views.lessons.feed import LessonFeed
-from lms_desktop.views.screen.item_routes import item_route
-from lms_desktop.views.screen.page import PROJECTED_PROPERTY, Page, PageContext, Route
+from lms_desktop.views.lessons.page_turner import REMOTE_KEYS
+from lms_desktop.views.lessons.projected_item import ProjectedItem
+from lms_desktop.views.lessons.projected_pages import MIN_FONT_PX
+from lms_desktop.views.screen.page import PROJECTED_PROPERTY, PageContext
 from lms_desktop.views.widgets.common import (
     ElidedLabel,
-    RowButton,
-    ScrollPage,
     clear_layout,
     hbox,
     label,
@@ -30,18 +29,11 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.tasks import TaskScope
 
 LINES_PER_SCREEN = 17
 """The largest type is this fraction of the height. It shrinks if the content needs more room."""
-MIN_FONT_PX = 13
 MAX_PLAN_ROWS = 7
-
-
-def public_items(plan: Plan) -> list[PlanItem]:
-    """Return the published items that the whole class can see."""
-    return [item for item in plan.items if item.record and not item.summary.selected_only]
 
 
 def _select_around(plan: Plan, shown: PlanItem | None) -> tuple[str, Sequence[PlanItem]]:
@@ -59,7 +51,7 @@ def _select_around(plan: Plan, shown: PlanItem | None) -> tuple[str, Sequence[Pl
 
 
 class LessonScreen(QFrame):
-    """A lesson in the largest type that fits: its poll or, without one, its part of the plan."""
+    """A lesson in the largest type that fits: its poll, or else its item, or else its part of the plan."""
 
     def __init__(self, context: PageContext, feed: LessonFeed, name: str) -> None:
         super().__init__()
@@ -80,6 +72,9 @@ class LessonScreen(QFrame):
         self._content.setParent(self)  # It has no layout here, so that large type cannot enlarge the window.
         self._footer = wrap_layout(vbox(hbox(self._course, self._count, stretch=0), self._progress))
         self._footer.setParent(self)
+        self.item = ProjectedItem(name, context, feed.course_id)
+        self.item.setParent(self)
+        self.item.hide()
         self._fit_timer = QTimer(self, singleShot=True, interval=0)
         self._fit_timer.timeout.connect(self._fit)
         self.chart.resized.connect(self._fit_timer.start)
@@ -89,8 +84,18 @@ class LessonScreen(QFrame):
         """Show the feed's current state."""
         feed = self._feed
         if feed.plan is None or self.isHidden():
+            self.item.show_item(None)
             return
         counter = feed.counter
+        item = feed.step.item
+        if item is not None and not can_project(item, now_ms()):
+            item = None
+        self.item.setVisible(item is not None and counter is None)
+        self.item.show_item(item)  # It stays open behind a poll, so that Close is back on its page at once.
+        for widget in (self._content, self._footer):
+            widget.setVisible(self.item.isHidden())
+        if not self.item.isHidden():
+            return
         self._course.set_full_text(feed.plan.course.content.title if counter else "")
         for widget in (self.chart, self._count, self._progress):
             widget.setVisible(counter is not None)
@@ -138,6 +143,7 @@ class LessonScreen(QFrame):
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         super().resizeEvent(event)
+        self.item.setGeometry(self.contentsRect())
         self._fit_timer.start()
 
     def _fit(self) -> None:
@@ -186,20 +192,46 @@ class ProjectorWindow(QWidget):
         self.setAttribute(Qt.WidgetAttribute.WA_ShowWithoutActivating)
         self.setProperty(PROJECTED_PROPERTY, True)
         self.course = course
+        self._context = context
+        self._owner = owner
+        self._screen: QScreen | None = None
         self._tasks = TaskScope(context.messages)
         self._feed = LessonFeed(self, context, course)
         self.lesson = LessonScreen(context, self._feed, "projector.lesson")
         self.setLayout(vbox(self.lesson))
         shortcut(self, "Esc", self.close)
+        for keys, step in REMOTE_KEYS.items():  # Some desktops activate this window.
+            shortcut(self, keys, partial(self._turn, step))
         owner.installEventFilter(self)
 
     def show_on(self, screen: QScreen) -> None:
-        """Fill a screen. If it is unplugged, close rather than cover the teacher's own."""
+        """Fill a screen, for as long as it is there and the teacher has another."""
+        self._screen = screen
         self.setScreen(screen)
         self.setGeometry(screen.geometry())
-        screen.destroyed.connect(self.close)
+        QGuiApplication.instance().screenRemoved.connect(self._on_screen_removed)
         self.showFullScreen()
         self._tasks.start(self._feed.load())
+
+    def _turn(self, step: int) -> None:
+        if not self.lesson.item.isHidden():
+            self.lesson.item.turn(step)
+
+    def _on_screen_removed(self, screen: QScreen) -> None:
+        """Continue in projector mode, because the class may now see the teacher's own window.
+
+        Switching to a mirrored display looks like unplugging, and closing a laptop's lid moves its windows.
+        """
+        remaining = [each for each in QGuiApplication.screens() if each is not screen]
+        has_own_screen = screen is not self._screen and len(remaining) > 1
+        if self.isHidden() or (has_own_screen and self._owner.screen() not in (screen, self._screen)):
+            return
+        self.close()
+        if not self._context.is_projecting():
+            self._context.toggle_projector()
+            self._context.messages.info(
+                _("A screen was disconnected, so names are hidden. Press F9 to see them.")
+            )
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
         if event.type() == QEvent.Type.Hide and not event.spontaneous():  # Minimising is spontaneous.
@@ -208,49 +240,6 @@ class ProjectorWindow(QWidget):
 
     def closeEvent(self, event: QCloseEvent) -> None:
         self._feed.stop()
+        self.lesson.item.show_item(None)
         self._tasks.cancel()
         super().closeEvent(event)
-
-
-class ProjectedPlanPage(Page):
-    """Stands in for a course's page in projector mode: its published items, in large type."""
-
-    reload_on = Changes.COURSES | Changes.MATERIALS | Changes.ASSIGNMENTS
-
-    def __init__(self, context: PageContext, route: Route) -> None:
-        super().__init__(context)
-        self.course_id = self._course = route.key
-        self._scroll = ScrollPage(gap=2, padding=32)
-        self._scroll.setProperty("role", "projected")
-        self.set_content(self._scroll)
-
-    async def load(self) -> None:
-        course = await get_course(self.session, self._course)
-        plan = await load_published_plan(self.session, course.as_visitor())
-        body = self._scroll.body
-        clear_layout(body)
-        lesson = Route("live", self._course, course.content.title)
-        body.addWidget(label(course.content.title, "display", wrap=True))
-        if course.teaches and not course.archived and not course.is_class_page:
-            body.addWidget(self._build_row("projected.lesson", "people", _("Lesson"), lesson))
-        current = plan.current_section(now_ms())
-        sections = [item.plan_id for item in plan.items if item.row.is_section]
-        for item in public_items(plan):
-            if not item.is_heading:
-                name = f"projected.item.{item.plan_id}"
-                body.addWidget(self._build_row(name, item_icon(item), item.title, item_route(plan, item)))
-                continue
-            heading = label(item.title, "title" if item.row.is_section else "subheading", wrap=True)
-            body.addSpacing(20)
-            body.addWidget(heading)
-            if item.plan_id == current and current in sections[1:] and not self.is_loaded:
-                self._scroll.anchor_to(heading)
-        body.addStretch(1)
-
-    def _build_row(self, name: str, icon_name: str, title: str, route: Route) -> RowButton:
-        content = hbox(
-            IconLabel(icon_name, "accent", 30), ElidedLabel(title), gap=16, margins=(8, 8, 8, 8), stretch=1
-        )
-        row = RowButton(name, title, content)
-        row.clicked.connect(lambda: self.context.navigate(route))
-        return row

@@ -1,76 +1,119 @@
 """The class as a grid of tiles, which shrink until everyone fits on the screen."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
 from math import ceil, sqrt
-from typing import Any
+from typing import Any, Final
 
-from PySide6.QtCore import QAbstractListModel, QRect, QRectF, QSize, Qt, Signal
-from PySide6.QtGui import QColor, QFont, QKeyEvent, QPainter, QPen, QResizeEvent
-from PySide6.QtWidgets import QAbstractItemView, QListView, QStyle, QStyledItemDelegate, QStyleOptionViewItem
+from PySide6.QtCore import QAbstractItemModel, QAbstractListModel, QEvent, QModelIndex, QSize, Qt, Signal
+from PySide6.QtGui import QKeyEvent, QPainter, QResizeEvent
+from PySide6.QtWidgets import QAbstractItemView, QListView, QStyledItemDelegate, QStyleOptionViewItem
 
 from lms_desktop.i18n import _
-from lms_desktop.views.widgets.common import named, plain_tooltip, strong_font
-from lms_desktop.views.widgets.direction import displayed, mirrored
-from lms_desktop.views.widgets.icons import icon
-from lms_desktop.views.widgets.tables import ROOT_INDEX, Index
+from lms_desktop.views.lessons.student_tile import StudentTile
+from lms_desktop.views.lessons.tile_painter import GAP, PADDING, THREE_LINE_HEIGHT, TilePainter
+from lms_desktop.views.widgets.common import named, plain_tooltip
+from lms_desktop.views.widgets.tables import ROOT_INDEX, Index, Table, is_link_key
 from lms_desktop.views.widgets.theme import theme
 
-MIN_WIDTH = 136  # pixels, as are the others
-MAX_WIDTH = 340
-MIN_HEIGHT = 46
-MAX_HEIGHT = 100
-GAP = 3
-PADDING = 9
-ICON_SIZE = 15
-TESTS_WIDTH = 52
-_ANSWER_STYLES = {True: ("success", "check"), False: ("danger", "close"), None: ("accent", "")}
+# In lines of text, so that tiles grow with the font.
+MIN_WIDTH: Final = 8
+MAX_WIDTH: Final = 18
+MIN_HEIGHT: Final = 2.7
+MAX_HEIGHT: Final = 5.4
+_ENTER_KEYS: Final = (Qt.Key.Key_Return, Qt.Key.Key_Enter)
 
 
-@dataclass(frozen=True, slots=True)
-class StudentTile:
-    """What the Lesson page says about one student.
+def fit_tiles(count: int, area: QSize, line: int) -> QSize:
+    """Return the largest tile of which `count` fit in `area`, or else the smallest that is still legible.
 
-    Attributes:
-        hand: Their place in the queue for help, from 1, or 0.
-        status: The (text, tone) of their progress.
-        tests: (passed, total) of their last test run.
-        detail: Shown only where there is room, such as their computer and last save.
-        answer: Their answer to the poll, in brief.
+    Args:
+        line: The height of a line of text in pixels.
     """
+    most = max(1, area.width() // (MIN_WIDTH * line))
+    # A square grid keeps each student in their place when the chart opens beside it.
+    fewest = min(most, max(ceil(sqrt(count)), ceil(area.width() / (MAX_WIDTH * line)), 1))
+    for lines in (THREE_LINE_HEIGHT, MIN_HEIGHT):
+        for columns in range(fewest, most + 1):
+            height = area.height() // max(1, ceil(count / columns))
+            if height >= lines * line:
+                return QSize(area.width() // columns, min(height, round(MAX_HEIGHT * line)))
+    return QSize(area.width() // most, ceil(MIN_HEIGHT * line))
 
-    student: int
-    name: str
-    is_here: bool
-    hand: int = 0
-    status: tuple[str, str] = ("", "")
-    tests: tuple[int, int] | None = None
-    detail: str = ""
-    answer: str = ""
-    is_correct: bool | None = None
 
-    @property
-    def description(self) -> str:
-        """Everything on the tile, in words."""
-        verdicts = {True: _("Correct"), False: _("Incorrect"), None: ""}
-        parts = (
-            self.name,
-            "" if self.is_here else _("Not here"),
-            _("Hand raised, number {position} in line").format(position=self.hand) if self.hand else "",
-            _("Answered {answer}").format(answer=self.answer) if self.answer else "",
-            verdicts[self.is_correct],
-            self.status[0],
-            _("{passed} of {total} tests passed").format(passed=self.tests[0], total=self.tests[1])
-            if self.tests
-            else "",
-            self.detail,
-        )
-        return ", ".join(filter(None, parts))
+class _TileDelegate(QStyledItemDelegate):
+    def __init__(self, view: QListView, tile_at: Callable[[int], StudentTile]) -> None:
+        super().__init__(view)
+        self._view = view
+        self._tile_at = tile_at
+
+    def sizeHint(self, option: QStyleOptionViewItem, index: Index) -> QSize:
+        return self._view.gridSize()
+
+    def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
+        painter.save()
+        TilePainter(painter, option).paint(self._tile_at(index.row()))
+        painter.restore()
+
+
+class TileGrid(QListView):
+    """Shows each row of a model as the tile that `tile_at` returns for its number."""
+
+    def __init__(self, name: str, model: QAbstractItemModel, tile_at: Callable[[int], StudentTile]) -> None:
+        super().__init__()
+        named(self, name, _("Students"))
+        self.setProperty("role", "tiles")
+        self.setModel(model)
+        self.setItemDelegate(_TileDelegate(self, tile_at))
+        self.setFlow(QListView.Flow.LeftToRight)
+        self.setWrapping(True)
+        self.setResizeMode(QListView.ResizeMode.Adjust)
+        self.setUniformItemSizes(True)
+        self.setEditTriggers(QAbstractItemView.EditTrigger.NoEditTriggers)
+        self.setVerticalScrollMode(QAbstractItemView.ScrollMode.ScrollPerPixel)
+        self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
+        self.viewport().setAttribute(Qt.WidgetAttribute.WA_Hover)
+        theme.changed.connect(self.viewport().update)
+
+    def redraw(self) -> None:
+        """Fit the tiles to the number of students, and paint them again."""
+        # Qt leaves room for a scroll bar when it wraps, whether or not there is one. That room is wider
+        # than our scroll bar, and one pixel too few costs a whole column.
+        scroll_bar = self.verticalScrollBar().sizeHint().width() + PADDING + GAP
+        area = self.maximumViewportSize() - QSize(scroll_bar, GAP)
+        size = fit_tiles(self.model().rowCount(), area, self.fontMetrics().height())
+        if size != self.gridSize():
+            self.setGridSize(size)
+        self.viewport().update()
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        self.redraw()
+        super().resizeEvent(event)
+
+
+class TableTiles[Row](TileGrid):
+    """Another view of a table of students, with the same order and selection."""
+
+    def __init__(self, name: str, table: Table[Row], build_tile: Callable[[Row], StudentTile]) -> None:
+        super().__init__(name, table.rows, lambda number: build_tile(table.rows.row_at(number)))
+        self._table = table
+        self.setSelectionModel(table.selectionModel())
+        self.setSelectionMode(table.selectionMode())
+        self.setSelectionBehavior(table.selectionBehavior())
+        self.doubleClicked.connect(self._activate)
+
+    def _activate(self, index: QModelIndex) -> None:
+        self._table.row_activated.emit(self._table.rows.row_at(index.row()))
+
+    def keyPressEvent(self, event: QKeyEvent) -> None:
+        if event.key() in _ENTER_KEYS:
+            self._table.keyPressEvent(event)
+        else:
+            super().keyPressEvent(event)
 
 
 class _TileModel(QAbstractListModel):
-    def __init__(self, parent: QListView) -> None:
-        super().__init__(parent)
+    def __init__(self) -> None:
+        super().__init__()
         self.tiles: Sequence[StudentTile] = ()
 
     def rowCount(self, parent: Index = ROOT_INDEX) -> int:
@@ -81,132 +124,14 @@ class _TileModel(QAbstractListModel):
             case Qt.ItemDataRole.DisplayRole:  # Typing a name's first letters goes to its tile.
                 return self.tiles[index.row()].name
             case Qt.ItemDataRole.AccessibleTextRole:
-                return self.tiles[index.row()].description
+                return self.tiles[index.row()].describe(". ")
             case Qt.ItemDataRole.ToolTipRole:
-                return plain_tooltip(self.tiles[index.row()].description)
+                return plain_tooltip(self.tiles[index.row()].describe("\n"))
         return None
 
 
-class _TilePainter:
-    """Paints one tile. Rectangles are computed from left to right, and mirrored as they are drawn."""
-
-    def __init__(self, painter: QPainter, cell: QRect, font: QFont) -> None:
-        self._painter = painter
-        self._box = cell.adjusted(GAP, GAP, -GAP, -GAP)
-        self._font = font
-        self._small = QFont(font)
-        self._small.setPointSizeF(font.pointSizeF() * 0.86)
-
-    def paint(self, tile: StudentTile, *, has_focus: bool, is_hovered: bool) -> None:
-        painter = self._painter
-        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-        self._paint_frame(tile, has_focus=has_focus, is_hovered=is_hovered)
-        painter.setFont(self._font)
-        line = painter.fontMetrics().height()
-        lines = 3 if tile.detail and self._box.height() >= 3 * line + 10 else 2
-        line = min(line + 3, (self._box.height() - 4) // lines)
-        top = self._box.center().y() - lines * line // 2 + 1
-        first = QRect(self._box.left() + PADDING, top, self._box.width() - 2 * PADDING, line)
-        if tile.hand:
-            first = self._paint_mark(first, str(tile.hand), "warning", "flag")
-        font = strong_font(self._font) if tile.is_here else self._font
-        self._paint_text(first, tile.name, font, "text" if tile.is_here else "muted")
-        second = QRect(first.left(), top + line, self._box.width() - 2 * PADDING, line)
-        if lines == 3:
-            self._paint_text(second.translated(0, line), tile.detail, self._small, "muted")
-        self._paint_progress(second, tile)
-
-    def _paint_frame(self, tile: StudentTile, *, has_focus: bool, is_hovered: bool) -> None:
-        fill = "surface" if tile.is_here else "window"
-        border = "border" if tile.is_here else "field"
-        if tile.answer:
-            fill = f"{_ANSWER_STYLES[tile.is_correct][0]}_soft"
-        elif tile.hand:
-            fill = "warning_soft"
-        if tile.hand:
-            border = "warning"
-        pen = QPen(QColor(theme.colour("accent" if has_focus or is_hovered else border)))
-        pen.setWidthF(2 if has_focus or tile.hand else 1)
-        if not (tile.is_here or has_focus):
-            pen.setStyle(Qt.PenStyle.DotLine)
-        self._painter.setPen(pen)
-        self._painter.setBrush(QColor(theme.colour(fill)))
-        self._painter.drawRoundedRect(QRectF(self._box).adjusted(0.5, 0.5, -0.5, -0.5), 7, 7)
-
-    def _paint_progress(self, area: QRect, tile: StudentTile) -> None:
-        text, tone = tile.status
-        if not (tile.is_here or tone):
-            text = _("Not here")
-        if tile.answer:
-            answer_tone, icon_name = _ANSWER_STYLES[tile.is_correct]
-            limit = area.width() - (TESTS_WIDTH if tile.tests else 0)
-            area = self._paint_mark(area, tile.answer, answer_tone, icon_name, limit)
-        if tile.tests:
-            passed, total = tile.tests
-            area = self._paint_mark(
-                area, f"{passed}/{total}", "success" if passed == total else "muted", "code"
-            )
-        self._painter.setFont(self._small)
-        if (
-            not (tile.answer or tile.tests)
-            or self._painter.fontMetrics().horizontalAdvance(text) <= area.width()
-        ):
-            self._paint_text(area, text, self._small, tone or "muted")
-
-    def _paint_mark(self, area: QRect, text: str, tone: str, icon_name: str, limit: int = 80) -> QRect:
-        """Paint an icon and a short text at the end of a line, and return the rest of the line."""
-        font = strong_font(self._small)
-        self._painter.setFont(font)
-        icon_width = ICON_SIZE + 2 if icon_name else 0
-        width = min(self._painter.fontMetrics().horizontalAdvance(text) + 2, limit - icon_width)
-        rect = QRect(area.right() - width, area.top(), width + 1, area.height())
-        self._paint_text(rect, text, font, tone)
-        if icon_name:
-            top = area.center().y() - ICON_SIZE // 2
-            place = QRect(rect.left() - icon_width, top, ICON_SIZE, ICON_SIZE)
-            icon(icon_name, tone).paint(self._painter, mirrored(place, self._box))
-        return area.adjusted(0, 0, -(width + icon_width + 6), 0)
-
-    def _paint_text(self, area: QRect, text: str, font: QFont, role: str) -> None:
-        painter = self._painter
-        painter.setFont(font)
-        painter.setPen(QColor(theme.colour(role)))
-        elided = painter.fontMetrics().elidedText(text, Qt.TextElideMode.ElideRight, area.width())
-        painter.drawText(mirrored(area, self._box), Qt.AlignmentFlag.AlignVCenter, displayed(elided))
-
-
-class _TileDelegate(QStyledItemDelegate):
-    def __init__(self, view: QListView, model: _TileModel) -> None:
-        super().__init__(view)
-        self._view = view
-        self._model = model
-
-    def sizeHint(self, option: QStyleOptionViewItem, index: Index) -> QSize:
-        return self._view.gridSize()
-
-    def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
-        painter.save()
-        _TilePainter(painter, option.rect, option.font).paint(
-            self._model.tiles[index.row()],
-            has_focus=bool(option.state & QStyle.StateFlag.State_HasFocus),
-            is_hovered=bool(option.state & QStyle.StateFlag.State_MouseOver),
-        )
-        painter.restore()
-
-
-def fit_tiles(count: int, room: QSize) -> QSize:
-    """Return a size at which `count` tiles fit into `room`, or else the smallest size."""
-    most = max(1, room.width() // MIN_WIDTH)
-    # A square grid keeps each student in their place when the chart opens beside it.
-    columns = min(most, max(ceil(sqrt(count)), ceil(room.width() / MAX_WIDTH), 1))
-    while columns < most and ceil(count / columns) * MIN_HEIGHT > room.height():
-        columns += 1
-    height = room.height() // max(1, ceil(count / columns))
-    return QSize(room.width() // columns, max(MIN_HEIGHT, min(height, MAX_HEIGHT)))
-
-
-class ClassTiles(QListView):
-    """Emits `opened(tile)` for a click or Enter, and `student_opened(tile)` for Alt+Enter.
+class ClassTiles(TileGrid):
+    """The tiles of a lesson. Emits `opened(tile)` for a click or Enter, `student_opened(tile)` for Alt+Enter.
 
     Tiles keep the order of the roster whatever happens, so nothing moves under the pointer.
     """
@@ -215,20 +140,12 @@ class ClassTiles(QListView):
     student_opened = Signal(object)
 
     def __init__(self) -> None:
-        super().__init__()
-        named(self, "live.students", _("Students"))
-        self._model = _TileModel(self)
-        self.setModel(self._model)
-        self.setItemDelegate(_TileDelegate(self, self._model))
-        self.setFlow(QListView.Flow.LeftToRight)
-        self.setWrapping(True)
-        self.setResizeMode(QListView.ResizeMode.Adjust)
-        self.setEditTriggers(QAbstractItemView.EditTrigger.NoEditTriggers)
-        self.setVerticalScrollMode(QAbstractItemView.ScrollMode.ScrollPerPixel)
-        self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
-        self.viewport().setAttribute(Qt.WidgetAttribute.WA_Hover)
+        model = _TileModel()
+        super().__init__("live.students", model, lambda number: model.tiles[number])
+        self._model = model
+        model.setParent(self)
+        self.setSelectionMode(QAbstractItemView.SelectionMode.NoSelection)
         self.clicked.connect(lambda index: self.opened.emit(self.tiles[index.row()]))
-        theme.changed.connect(self.viewport().update)
 
     @property
     def tiles(self) -> Sequence[StudentTile]:
@@ -248,19 +165,18 @@ class ClassTiles(QListView):
         self._model.tiles = tiles
         self._model.endResetModel()
         self.setCurrentIndex(self._model.index(students.index(current) if current in students else 0))
-        self._fit()
+        self.redraw()
 
-    def resizeEvent(self, event: QResizeEvent) -> None:
-        self._fit()
-        super().resizeEvent(event)
-
-    def _fit(self) -> None:
-        scroll_bar = self.verticalScrollBar().sizeHint().width() + 10  # Qt leaves room for it even if hidden.
-        self.setGridSize(fit_tiles(len(self.tiles), self.maximumViewportSize() - QSize(scroll_bar, 2)))
+    def event(self, event: QEvent) -> bool:
+        is_override = isinstance(event, QKeyEvent) and event.type() == QEvent.Type.ShortcutOverride
+        if is_override and event.key() in (Qt.Key.Key_Left, Qt.Key.Key_Right):
+            event.accept()  # Here they move between tiles, and do not turn the projected page.
+            return True
+        return super().event(event)
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and self.currentIndex().isValid():
-            is_link = event.modifiers() & Qt.KeyboardModifier.AltModifier
-            (self.student_opened if is_link else self.opened).emit(self.tiles[self.currentIndex().row()])
+        if event.key() in _ENTER_KEYS and self.currentIndex().isValid():
+            signal = self.student_opened if is_link_key(event) else self.opened
+            signal.emit(self.tiles[self.currentIndex().row()])
         else:
             super().keyPressEvent(event)

@@ -123,6 +123,7 @@ class PageContext:
     workspaces: WorkspaceManager
     shell: QWidget
     toggle_projector: Callable[[], None]
+    is_projecting: Callable[[], bool]
     plan_views: dict[int, PlanViewState] = field(default_factory=dict)
     scan_imports: dict[int, ScanImportJob] = field(default_factory=dict)
     group_filters: dict[int, int | None] = field(default_factory=dict)

@@ -8,9 +8,11 @@ from lms_desktop.client.attendance import signed_in
 from lms_desktop.client.courses.scheduled_files import clean_scheduled_files
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.grading import team_sharing
+from lms_desktop.client.grading.release.arriving_scores import ARRIVAL_CHANGES, ArrivingScores
 from lms_desktop.client.home_access.devices import refresh_pins
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor
+from lms_desktop.school.changes import ChangeSet
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.tasks import TaskScope
 
@@ -30,6 +32,7 @@ class BackgroundJobs(QObject):
         self._tasks = tasks
         self._is_present = is_present
         self._lost_submissions = LostSubmissionMonitor(context.session)
+        self._scores: ArrivingScores | None = None
         self._timers = (
             self._repeat(self._restore_quarantined_saves, QUARANTINE_POLL_MS),
             self._repeat(self._send_held_answers, HELD_ANSWERS_POLL_MS),
@@ -51,6 +54,20 @@ class BackgroundJobs(QObject):
             if not self._tasks.is_running("scheduled_files"):
                 self._tasks.start(self._clean_scheduled_files(), key="scheduled_files", on_error=_is_expected)
             self.share_team_work()
+
+    def release_scores(self, changes: ChangeSet) -> None:
+        """Release the quiz scores that arrive with these changes, if their quiz asks for that."""
+        if self._session.person.role is Role.STUDENT or not self._is_present():
+            return
+        self._scores = self._scores or ArrivingScores(self._session)
+        self._scores.note(changes)
+        if changes.areas & ARRIVAL_CHANGES and not self._tasks.is_running("scores"):
+            self._tasks.start(self._scores.run(), key="scores")
+
+    def suspend(self) -> None:
+        """Stop the jobs that hold decrypted data, before the app is locked."""
+        self._tasks.cancel_key("scores")
+        self._scores = None
 
     def share_team_work(self) -> None:
         """Give the members of a staff member's teams any new version or released annotation.

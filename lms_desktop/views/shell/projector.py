@@ -24,5 +24,5 @@ class ProjectorCover(Page):
 def projected_page(route: Route) -> Callable[[PageContext, Route], Page]:
     """Return the class to show in place of a page that cannot be projected."""
     if route.name in ("course", "student_view"):
-        return import_page("lessons.projector", "ProjectedPlanPage")
+        return import_page("lessons.projected_plan", "ProjectedPlanPage")
     return ProjectorCover

@@ -125,6 +125,7 @@ class Shell(QWidget):
             workspaces=WorkspaceManager(session, self.refresh_edited_files),
             shell=self,
             toggle_projector=self.toggle_projector,
+            is_projecting=lambda: self.is_projecting,
         )
         self.local_work = LocalWorkTracker(session, self.context.workspaces)
         self.lesson_bar = LessonBarSlot(self.context)
@@ -531,6 +532,7 @@ class Shell(QWidget):
             counts = await threads_api.load_counts(self.session)
             self.sidebar.set_badge("staff_questions", counts.unanswered, _("unanswered"))
         self._jobs.recover_work()
+        self._jobs.release_scores(changes)  # also those that arrived while the user was away
         await self.conditions.load()
         await self._load_status()
         await activate_courses(self.session, courses)  # last, so that downloads do not delay the first page
@@ -597,6 +599,7 @@ class Shell(QWidget):
     def _on_changes(self, changes: ChangeSet) -> None:
         self.context.attention.note_changes(changes)
         self.lesson_bar.on_changes(changes)
+        self._jobs.release_scores(changes)
         if inbox_changes := changes.select(inbox_api.INBOX_CHANGES):
             self._inbox_changes |= inbox_changes
             self._refresh_debouncer.schedule()
@@ -714,6 +717,7 @@ class Shell(QWidget):
         """Close the page, cancel tutor requests and wait for running tasks. Call before wiping the keys."""
         self._checkpoint_timer.stop()
         self.lesson_bar.stop()
+        self._jobs.suspend()
         if self.page is not None:
             self.page.close_page()
             self._pages.removeWidget(self.page)

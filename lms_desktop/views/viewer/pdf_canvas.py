@@ -307,7 +307,7 @@ class PdfCanvas(QAbstractScrollArea):
         """Render the first page of a document that is likely to be shown next. `page_size` is in points."""
         size = self._render_size((page_size * self._scale(zoom)).toSize())
         with suppress(ResourceLimitError):  # reported when it is shown
-            self._prerendered = {document: await _render_page(document, 0, size)}
+            self._prerendered = {document: await render_page(document, 0, size)}
 
     def _render_size(self, shown: QSize) -> QSize:
         """Return the size in device pixels at which to render a page."""
@@ -336,7 +336,7 @@ class PdfCanvas(QAbstractScrollArea):
         while (page := self._next_page_to_render()) is not None:
             size = self._render_size(self._page_rects[page].size())
             try:
-                self._rendered[page] = await _render_page(self._document, page, size)
+                self._rendered[page] = await render_page(self._document, page, size)
             except ResourceLimitError:
                 self._failed_pages.add(page)
             visible = self.visible_pages()
@@ -421,7 +421,7 @@ class PdfCanvas(QAbstractScrollArea):
         QGuiApplication.clipboard().setText(text[span.start : span.end])
 
 
-async def _render_page(document: PreviewDocument, page: int, size: QSize) -> tuple[QImage, RenderedPage]:
+async def render_page(document: PreviewDocument, page: int, size: QSize) -> tuple[QImage, RenderedPage]:
     """Return a page's image, and the response whose buffer it shares."""
     rendered = await asyncio.to_thread(
         document.request, RenderRequest(page, size.width(), size.height()), RenderedPage

@@ -231,5 +231,5 @@ def test_without_a_quorum_the_page_says_what_waits_and_the_chart_fills(open_app)
 @pytest.mark.parametrize("count", [1, 25, 60])
 def test_the_class_fits_beside_the_chart_on_a_small_screen(count):
     room = QSize(960, 500)
-    tile = fit_tiles(count, room)
+    tile = fit_tiles(count, room, line=17)
     assert (room.width() // tile.width()) * (room.height() // tile.height()) >= count

@@ -11,7 +11,7 @@ from lms_desktop.client.overview.class_answers import Correctness
 from lms_desktop.client.overview.dashboard import load_student_overview
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.views.coursework.tabs import Tab
-from lms_desktop.views.quizzes.monitor.answer_tiles import fit_tiles
+from lms_desktop.views.lessons.tiles import fit_tiles
 from lms_desktop.views.screen.page import Route
 from tests.support.quizzes.exams import open_exam, take
 from tests.support.quizzes.quiz_items import GUIDED, sample_quiz

@@ -421,6 +421,7 @@ def test_reopened_attempt_continues_with_its_answers(omar: Actor, mia: Session, 
     quiz = publish(omar, "algebraic")
     omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), "(x+1)").submit())
     omar.wait_until(lambda: mias_row(omar).points == "0")
+    omar.page.results.students.table.select(mia.person.number)
     omar.press("monitor.reopen")
     confirm(omar, "reopen")
     assert mias_row(omar).status[0] == "Reopened"
@@ -497,6 +498,7 @@ def test_highest_attempt_gives_the_grade_until_the_settings_change(omar: Actor, 
 def test_practice_attempt_is_collected_by_hand_and_never_graded(omar: Actor, mia: Session) -> None:
     quiz = publish(omar, "short_answer", "essay", settings=QuizSettings(practice=True))
     omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), "Lisbon", "The tilt").close())
+    omar.page.results.students.table.select(mia.person.number)
     omar.press("monitor.collect")
     confirm(omar, "collect")
     row = mias_row(omar)

@@ -13,7 +13,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.workspaces.import_export import read_files
-from lms_desktop.views.lessons.tiles import StudentTile
+from lms_desktop.views.lessons.student_tile import StudentTile
 from tests.e2e.lab import sign_in
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import OpenApp
@@ -242,7 +242,7 @@ def test_staff_follow_the_class_and_collect_with_names_hidden(open_app: OpenApp,
         return next(tile for tile in omar.page.tiles.tiles if "Zofia" in tile.name)
 
     omar.wait_until(
-        lambda: "number 1 in line, Started, 2 of 5 tests passed, on A" in zofias_tile().description
+        lambda: "number 1 in line, Started, 2 of 5 tests passed, on A" in zofias_tile().describe(", ")
     )
     omar.page.tiles.opened.emit(zofias_tile())
     view = omar.dialog("saved_work").view

@@ -477,11 +477,6 @@ class QuizScorer:
         self._score_lock = shared.locks[assignment]
         self._score_checks = shared.checks
 
-    @property
-    def is_release_automatic(self) -> bool:
-        """Whether scores were to be released as they arrive when the quiz was last loaded."""
-        return self._results is not None and self._results.release.is_automatic
-
     async def load(self, *, reread: bool = False) -> QuizResults:
         """Return the current results. Raises like `load_staff_questions`.
 

@@ -6,6 +6,7 @@ from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
 from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.quizzes.release_state import load_release_state, save_release_state
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.school.outcomes import Outcome
@@ -23,8 +24,8 @@ async def release_arrived_scores(session: Session, results: QuizResults) -> None
 
     Whatever a person should look at first is left for **Release**: a changed grade, a conflict, an answer to
     grade, an attempt that is late, unreadable or has two answers to a question, and results that would show
-    the correct answers while the quiz can still be taken. So is an attempt that a grader has marked, because
-    marks are saved while they are being typed.
+    the correct answers while the quiz can still be taken. So is an attempt that a grader has marked, adjusted
+    or commented on, because that is saved while it is being typed.
     """
     if not results.release.is_automatic:
         return
@@ -56,8 +57,23 @@ def _has_arrived(results: QuizResults, row: GradingRow) -> bool:
     is_new = row.has_unreleased_changes and row.released_submission != row.current_submission
     if not is_new or row.has_autosave or row.is_outdated or row.is_partly_graded:
         return False
+    if _is_edited(results, row):
+        return False
     return all(
         history.submitted is not None
         and not (history.needs_choice or history.has_late_answers or history.is_start_missing)
         for history in results.histories[row.student]
     )
+
+
+def _is_edited(results: QuizResults, row: GradingRow) -> bool:
+    """Return whether a grader has put something into the draft that the student does not have yet."""
+    attempt = results.counted(row.student)
+    if attempt is None or attempt.total is None:  # Any points were entered by hand.
+        return True
+    return _added_by_hand(row.saved_grade) not in (_added_by_hand(row.released_grade), _added_by_hand(None))
+
+
+def _added_by_hand(grade: GradeContent | None) -> tuple[object, ...]:
+    grade = grade or GradeContent()
+    return grade.feedback, grade.returned, grade.rubric.adjustment if grade.rubric else 0

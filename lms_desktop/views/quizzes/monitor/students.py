@@ -4,23 +4,12 @@ from dataclasses import dataclass
 
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.grading_list import GradingRow
-from lms_desktop.client.overview.class_answers import AnswerSummary, Correctness
+from lms_desktop.client.overview.class_answers import AnswerSummary
 from lms_desktop.client.quizzes.proctoring import LiveAttempt
 from lms_desktop.client.submissions.status_labels import state_badge
-from lms_desktop.i18n import N_, _
+from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.submissions.work_status import WorkState
-
-POLL_MS = 3_000
-LIVE_POLL_MS = 1_000
-"""The pause between polls while a student is answering."""
-_CORRECTNESS_WORDS = {
-    Correctness.BLANK: N_("No answer"),
-    Correctness.RIGHT: N_("Correct"),
-    Correctness.PARTLY_RIGHT: N_("Partly correct"),
-    Correctness.WRONG: N_("Incorrect"),
-    Correctness.UNMARKED: N_("Not marked"),
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,21 +32,6 @@ class MonitorRow:
     answers: tuple[AnswerSummary, ...] = ()
     score: str = ""
     practice_status: tuple[str, str] | None = None
-
-    def describe(self, separator: str) -> str:
-        """Return in words all that the student's tile shows."""
-        parts = [
-            self.grading.name,
-            self.status[0],
-            self.score,
-            format_duration(self.remaining_ms),
-            self.notes,
-        ]
-        for number, answer in enumerate(self.answers, 1):
-            text = _("{number}: {answer} ({result})") if answer.text else _("{number}: {result}")
-            result = _(_CORRECTNESS_WORDS[answer.correctness])
-            parts.append(text.format(number=number, answer=answer.text, result=result))
-        return separator.join(filter(None, parts))
 
     @property
     def is_open(self) -> bool:
