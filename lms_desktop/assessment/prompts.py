@@ -5,6 +5,7 @@ from typing import Annotated, Final, Literal, Self
 from msgspec import Meta
 from msgspec.structs import replace
 
+from lms_desktop.i18n import decimal_separator
 from lms_desktop.locales import DECIMAL_COMMA, Locale, LocaleTag, get_locale
 from lms_desktop.wire import Count, Record
 
@@ -129,6 +130,11 @@ class Response(Record):
     files: Annotated[tuple[ResponseFile, ...], Meta(max_length=MAX_RESPONSE_FILES)] = ()
     decimal_comma: bool = False
     locale: LocaleTag = ""
+
+    @classmethod
+    def blank(cls, item: int, locale: Locale) -> Self:
+        """Return an empty response, whose numbers are read in the course's locale or else the user's."""
+        return cls(item, decimal_comma=not locale.tag and decimal_separator() == ",", locale=locale.tag)
 
     @property
     def number_locale(self) -> Locale:

@@ -61,3 +61,9 @@ def literal_text(text: str) -> str:
         text = re.sub(r"(?m)^[ \t]+", lambda indent: "&nbsp;" * len(indent[0].expandtabs(4)), text)
         text = re.sub(r"(?m)^(\d*|[a-zA-Z]|[ivxIVX]+)([-+=.)])", r"\1\\\2", text)
     return text
+
+
+def captioned(caption: str, text: str) -> str:
+    """Return Markdown for a bold plain-text caption and `text`, on one line if possible."""
+    separator = "\n\n" if "\n" in text or text.startswith("<") else " "
+    return f"<b>{literal_text(caption)}:</b>{separator}{text}\n\n"

@@ -60,7 +60,7 @@ class Walkthrough:
 
     def __init__(self, item: QuizItem, seed: bytes | None, locale: Locale = NO_LOCALE) -> None:
         self._item = item
-        self._seed = seed
+        self.seed = seed
         self._locale = locale
         self.shown: list[HintProgress] = []
         self.show_next()
@@ -87,8 +87,8 @@ class Walkthrough:
         number = len(self.shown) + 1
         item = hint.as_item(self._item.images)
         prompt = item.prompt(number)
-        if self._seed is not None:
-            prompt = shuffle_options(prompt, self._seed)
+        if self.seed is not None:
+            prompt = shuffle_options(prompt, self.seed)
         response = Response(number, locale=self._locale.tag)
         self.shown.append(HintProgress(number, hint.title, item, prompt, response))
         return self.shown[-1]

@@ -64,7 +64,7 @@ class Hub:
         self.admission = Admission(node)
         self.security_log = SecurityLog()
         self.byte_budget = ByteBudget(limits, self.security_log)
-        self._upstream = Upstream(node)
+        self._upstream = Upstream(node, self.admission.now_ms)
         self._limits = limits
         self._strangers: dict[asyncio.Transport, str] = {}
         self._students: dict[int, StudentRequests] = {}

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from enum import Enum
 from typing import Any, Final
 
@@ -57,6 +57,7 @@ from lms_desktop.school.lessons import (
 )
 from lms_desktop.school.messages.threads import ReplySeen, ThreadCreate, ThreadPost
 from lms_desktop.school.queries import QUERIES, QueryFunction, Row
+from lms_desktop.school.quizzes.practice_results import PracticeResults
 from lms_desktop.school.records import OwnRecordSave, RecordRow, RecordSeen
 from lms_desktop.school.schema import derive_record_id
 from lms_desktop.school.submissions.partners import PartnerName
@@ -96,6 +97,7 @@ COMMANDS: Final = frozenset(
         OwnRecordSave,
     )
 )
+_WRITABLE_RECORDS: Final = frozenset((RegradeRequest.TYPE, PracticeResults.TYPE))
 _READABLE_KINDS: Final = frozenset(
     command.KIND for command in (TutorExchange, ThreadCreate, ThreadPost, TopicPost, TopicPostEdit)
 )
@@ -122,10 +124,15 @@ class Bulkhead(Enum):
 
 
 class Upstream:
-    """The gateway's connection to the local node, with the concurrency limits that all students share."""
+    """The gateway's connection to the local node, with the concurrency limits that all students share.
 
-    def __init__(self, node: Link) -> None:
+    Attributes:
+        now_ms: Returns the cluster's Unix time, by which policies decide what is open.
+    """
+
+    def __init__(self, node: Link, now_ms: Callable[[], int]) -> None:
         self.node = node
+        self.now_ms = now_ms
         self.bulkheads = {bulkhead: asyncio.Semaphore(bulkhead.value[0]) for bulkhead in Bulkhead}
 
 
@@ -137,12 +144,12 @@ def redact_status(status: local.NodeStatus) -> local.NodeStatus:
 def _is_remote_command(envelope: Envelope) -> bool:
     """Return whether a student may send this command through the gateway.
 
-    The only record type that they may save is a regrade request, without files.
+    They may save only `_WRITABLE_RECORDS`, without files.
     """
     if envelope.kind != OwnRecordSave.KIND:
         return envelope.kind in COMMANDS
     save = decode(OwnRecordSave, envelope.body)
-    return save.type == RegradeRequest.TYPE and save.blob is None and not save.linked_blobs
+    return save.type in _WRITABLE_RECORDS and save.blob is None and not save.linked_blobs
 
 
 @contextlib.contextmanager
@@ -273,10 +280,12 @@ class StudentRequests:
                 finally:
                     self._query_ms.charge(1000 * (time.monotonic() - started))
 
+    async def _query_remotely(self, name: str, arguments: bytes) -> local.RowsPage:
+        now = self._upstream.now_ms()
+        return await self._query(run_remote_query, self.student, self._permits, now, name, arguments)
+
     async def _require_visible(self, query: QueryFunction[..., Any], *arguments: int) -> None:
-        page = await self._query(
-            run_remote_query, self.student, self._permits, query.__name__, encode(arguments)
-        )
+        page = await self._query_remotely(query.__name__, encode(arguments))
         require(page.decode_rows(RemoteRow))
 
     async def _run_query(self, request: local.RunQuery) -> local.RowsPage:
@@ -284,7 +293,7 @@ class StudentRequests:
         arguments = bytes(request.arguments)
         require(len(arguments) <= MAX_ARGUMENT_BYTES)
         require(authorise_query(self.student, name, arguments) is not None)
-        return self._unwrap(await self._query(run_remote_query, self.student, self._permits, name, arguments))
+        return self._unwrap(await self._query_remotely(name, arguments))
 
     async def _fetch_rows(self, request: local.FetchRows) -> local.RowsPage | None:
         page = await self._call(request) if request.cursor in self._cursors else None
@@ -411,7 +420,8 @@ class StudentRequests:
         return tuple(chunk for chunk in manifest.hashes if chunk not in present)
 
     async def _require_blob(self, manifest: bytes) -> None:
-        page = await self._query(list_visible_blob_uses, self.student, self._permits, manifest)
+        now = self._upstream.now_ms()
+        page = await self._query(list_visible_blob_uses, self.student, self._permits, now, manifest)
         require(page.decode_rows(BlobUseRow))
 
     async def _fetch_manifest(self, request: local.FetchManifest) -> bytes:

@@ -227,8 +227,8 @@ class RecordContent(ItemPlaintext):
         raise RuleViolationError(Outcome.TERM_CLOSED)
 
     @classmethod
-    def is_remote_for(cls, db: Database, assignment: int) -> bool:
-        """Return whether `REMOTE`, which allows reading from home, applies to this assignment's records."""
+    def is_remote_for(cls, viewer: Viewer, assignment: int, slot: int) -> bool:
+        """Return whether `REMOTE`, which allows reading from home, applies to this record."""
         return True
 
     def reading_course(self, slot: int) -> int:
@@ -922,7 +922,7 @@ def _is_remote_type(arguments: Mapping[str, Any]) -> bool:
 
 
 def _is_remote_row(viewer: Viewer, row: RecordRow) -> bool:
-    return RECORD_TYPES[row.type].is_remote_for(viewer.db, row.assignment)
+    return RECORD_TYPES[row.type].is_remote_for(viewer, row.assignment, row.slot)
 
 
 @query(

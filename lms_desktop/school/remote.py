@@ -32,12 +32,14 @@ class Viewer:
     """What one student may see in one state of the ledger.
 
     Attributes:
+        now: Unix time in ms, by the gateway's clock and never the student's.
         selected: Some assignments are only for selected students, and that selection is encrypted. These are
             the IDs of those for which the student has presented a valid permit.
     """
 
     db: Connection
     student: int
+    now: int
     selected: Collection[int] = ()
 
     def exists(self, rows: str, key: int | bytes | None) -> bool:

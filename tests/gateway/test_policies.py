@@ -488,7 +488,7 @@ async def test_the_only_autosaves_that_pass_are_a_students_own_typed_answers(cla
 
 
 @async_test
-async def test_the_only_record_that_is_written_at_home_is_a_regrade_request(classroom: Classroom) -> None:
+async def test_a_regrade_request_is_written_at_home_but_no_file_or_quiz_answer(classroom: Classroom) -> None:
     student = classroom.students[0].person.number
     quiz = await return_quiz(classroom.instructor, classroom.course, student)
     scope: dict[str, Any] = {"course": quiz.course, "assignment": quiz.assignment, "student": student}

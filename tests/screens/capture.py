@@ -41,7 +41,7 @@ from lms_desktop.client.submissions import my_submissions as history_api
 from lms_desktop.client.submissions import submit as submit_api
 from lms_desktop.client.tutor.chat import state_from_exchange
 from lms_desktop.client.tutor.insights import group_questions
-from lms_desktop.client.tutor.practice import QuizQuestion
+from lms_desktop.client.tutor.practice_queue import QuizQuestion
 from lms_desktop.client.tutor.self_check import SelfCheck, Topic
 from lms_desktop.client.tutor.study import Suggestion, Suggestions
 from lms_desktop.client.tutor.tutor import TutorState

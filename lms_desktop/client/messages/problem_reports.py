@@ -9,7 +9,8 @@ from lms_desktop.assessment.walkthrough import Walkthrough
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.messages.threads import ask_instructor
 from lms_desktop.client.session import Session, WriteResult
-from lms_desktop.client.tutor.practice import QuizQuestion, plain_answer
+from lms_desktop.client.tutor.practice import plain_answer
+from lms_desktop.client.tutor.practice_queue import QuizQuestion
 from lms_desktop.i18n import _
 
 _EXCERPT_LENGTH: Final = 300

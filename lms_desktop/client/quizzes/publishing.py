@@ -77,11 +77,6 @@ class QuestionSet:
         """
         return questions_fingerprint(self.content_key)
 
-    def with_every_question(self) -> QuestionSet:
-        """Return a copy whose random draws take their whole pools."""
-        slots = tuple(replace(slot, count=len(slot.pool)) for slot in self.content.slots)
-        return QuestionSet(replace(self.content, slots=slots), self.content_key, self.answer_key)
-
 
 @dataclass(frozen=True, slots=True, repr=False)
 class _EncryptedQuiz:

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.mastery import AnswerTally, SkillMastery, derive_mastery
-from lms_desktop.client.tutor.practice import PracticeRound
-from lms_desktop.client.tutor.practice_results import keeps_results, load_histories, load_own_history
+from lms_desktop.client.tutor.practice_quizzes import PracticeLoader, list_skills
+from lms_desktop.client.tutor.practice_results import keeps_results, load_histories
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import MemberRow, list_members
 
@@ -74,7 +74,13 @@ class ClassSkills:
 
 async def load_own_skills(session: Session, course: int, *, due_only: bool = False) -> OwnSkills:
     """Return the student's skills. The course's practice quizzes are opened only if there are any."""
-    history = await load_own_history(session, course)
+    return await derive_own_skills(PracticeLoader(session, course), due_only=due_only)
+
+
+async def derive_own_skills(loader: PracticeLoader, *, due_only: bool = False) -> OwnSkills:
+    """Like `load_own_skills`, from what `loader` supplies."""
+    session = loader.session
+    history = await loader.load_history()
     states = []
     if history.results:
         now = await session.now_ms()
@@ -89,10 +95,10 @@ async def load_own_skills(session: Session, course: int, *, due_only: bool = Fal
             )
         )
     if states:
-        review = PracticeRound(session, course, "", skills=tuple(state.skill for state in states))
-        available = {skill for question in await review.load_quiz_questions() for skill in question.skills}
+        keys = await loader.load_keys(await loader.list_quizzes())
+        available = {skill for quiz, key in keys for skill in list_skills(quiz, key)}
         states = [state for state in states if state.skill in available]
-        problems += review.problems
+        problems += loader.problems
     return OwnSkills(tuple(states), tuple(problems))
 
 

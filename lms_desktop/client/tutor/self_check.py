@@ -14,12 +14,8 @@ from lms_desktop.client.quizzes.publishing import load_quiz, load_student_questi
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.chat import ExchangeState
 from lms_desktop.client.tutor.exchanges import AnswerStatus
-from lms_desktop.client.tutor.practice import (
-    PracticeQuestion,
-    PracticeRound,
-    QuizQuestion,
-    SelfMarkedQuestion,
-)
+from lms_desktop.client.tutor.practice import PracticeRound
+from lms_desktop.client.tutor.practice_queue import PracticeQuestion, QuizQuestion, SelfMarkedQuestion
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.schema import ERASED_HASH

@@ -16,7 +16,8 @@ from lms_desktop.school.home_access.devices import DeviceKind
 from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.queries import QUERIES, Row, query
-from lms_desktop.school.quizzes.quiz_records import QuizReview
+from lms_desktop.school.quizzes.open_practice import corrects_open_practice, is_open_practice
+from lms_desktop.school.quizzes.quiz_records import PracticeKey, QuizReview
 from lms_desktop.school.remote import MAX_LIST_ITEMS, Viewer
 from lms_desktop.school.report_cards.cards import ReportCard
 from lms_desktop.school.schema import Database, Hash, Number, length_range
@@ -34,14 +35,14 @@ Each has the fields of an `ExtensionPermit`: (override ID, extended due date or 
 """
 
 
-def _viewer(db: Database, student: int, permits: Permits) -> Viewer:
+def _viewer(db: Database, student: int, permits: Permits, now: int) -> Viewer:
     sql = "SELECT assignment FROM school_overrides WHERE override = ? AND permit = ?"
     selected = {
         assignment
         for override, until, secret in permits
         for (assignment,) in db.execute(sql, (override, permit_commitment(secret, student, until)))
     }
-    return Viewer(db, student, selected)
+    return Viewer(db, student, now, selected)
 
 
 def authorise_query(student: int, name: str, encoded: bytes) -> dict[str, Any] | None:
@@ -87,13 +88,13 @@ class RemoteRow(Row):
 
 @query
 def run_remote_query(
-    db: Database, student: int, permits: Permits, name: str, encoded: bytes
+    db: Database, student: int, permits: Permits, now: int, name: str, encoded: bytes
 ) -> list[RemoteRow]:
     """Run a query with `encoded` arguments, and return what its policy lets the student see."""
     if (arguments := authorise_query(student, name, encoded)) is None:
         return []
     spec = QUERIES[name]
-    viewer = _viewer(db, student, permits)
+    viewer = _viewer(db, student, permits, now)
     assert spec.remote is not None
     if not spec.remote.covers(viewer, arguments):
         return []
@@ -114,12 +115,14 @@ class BlobUseRow(Row):
 
 
 @query
-def list_visible_blob_uses(db: Database, student: int, permits: Permits, manifest: bytes) -> list[BlobUseRow]:
+def list_visible_blob_uses(
+    db: Database, student: int, permits: Permits, now: int, manifest: bytes
+) -> list[BlobUseRow]:
     """Return the places in which a student may see a blob. No rows means that it is hidden from them.
 
-    The blob may be current course content, their team's work, or their own work, feedback or report card. For
-    a scanned paper test and its results, only the newest released version counts, because an earlier version
-    may have included a classmate's page.
+    The blob may be current course content, open practice, their team's work, or their own work, feedback or
+    report card. For a scanned paper test and its results, only the newest released version counts, because an
+    earlier version may have included a classmate's page.
     """
     sql = f"""
         WITH own (course) AS (SELECT 0 UNION SELECT course FROM school_enrolments WHERE student = :student)
@@ -144,9 +147,10 @@ def list_visible_blob_uses(db: Database, student: int, permits: Permits, manifes
         UNION SELECT 0, 0 FROM school_items i
         CROSS JOIN school_item_recipients r ON r.item = i.item AND r.recipient = i.student
         WHERE i.student = :student AND i.type = :card AND i.manifest = :manifest AND {is_live_sql("i")}"""
-    viewer = _viewer(db, student, permits)
+    viewer = _viewer(db, student, permits, now)
     uses = db.execute(sql, {"student": student, "manifest": manifest, "card": ReportCard.TYPE}).fetchall()
     uses += _list_script_blob_uses(db, student, manifest)
+    uses += _list_practice_blob_uses(viewer, manifest)
     return [BlobUseRow(*use) for use in uses if viewer.sees(*use)]
 
 
@@ -167,6 +171,28 @@ def _list_script_blob_uses(db: Database, student: int, manifest: bytes) -> list[
         for course, assignment in rows
         if assignment_kind(db, assignment).can_review_at_home
     ]
+
+
+def _list_practice_blob_uses(viewer: Viewer, manifest: bytes) -> list[tuple[int, int]]:
+    published = """
+        SELECT a.course, a.assignment FROM school_enrolments e
+        CROSS JOIN school_assignments a ON a.course = e.course
+        WHERE e.student = :student AND a.quiz_manifest = :manifest"""
+    corrected = f"""
+        SELECT d.course, d.assignment, d.slot FROM school_enrolments e
+        CROSS JOIN school_records d ON d.course = e.course AND d.type = :type
+        CROSS JOIN school_items i ON i.item = d.item
+        WHERE e.student = :student AND i.manifest = :manifest AND {is_live_sql("i")}"""
+    parameters = {"student": viewer.student, "manifest": manifest, "type": PracticeKey.TYPE}
+    uses = [
+        (course, assignment)
+        for course, assignment in viewer.db.execute(published, parameters).fetchall()
+        if is_open_practice(viewer, assignment)
+    ]
+    for course, stable_id, slot in viewer.db.execute(corrected, parameters).fetchall():
+        if corrects_open_practice(viewer, stable_id, slot):
+            uses.append((course, stable_id))
+    return uses
 
 
 class PairedDeviceRow(Row):

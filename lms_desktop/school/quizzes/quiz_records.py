@@ -8,8 +8,10 @@ from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.i18n import N_
 from lms_desktop.school.courses.assignments import assignment_kind
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.quizzes.open_practice import corrects_open_practice
 from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
-from lms_desktop.school.schema import Database, Hash
+from lms_desktop.school.remote import Viewer
+from lms_desktop.school.schema import Hash
 from lms_desktop.wire import Count, Record
 
 MAX_EXTRA_PERCENT: Final = 300
@@ -42,6 +44,7 @@ class PracticeKey(RecordContent):
     """A practice quiz's corrected `QuizKey`. Students use it instead of the one that was published."""
 
     TYPE = "practice-key"
+    REMOTE = True
     POLICY = RecordPolicy(
         label=N_("Corrected practice quiz"),
         changes=Changes.QUIZZES,
@@ -51,6 +54,10 @@ class PracticeKey(RecordContent):
     )
 
     blob: RecordBlob
+
+    @classmethod
+    def is_remote_for(cls, viewer: Viewer, assignment: int, slot: int) -> bool:
+        return corrects_open_practice(viewer, assignment, slot)
 
 
 class ExamKey(RecordContent):
@@ -229,12 +236,12 @@ class QuizReview(RecordContent):
     script: Count = 0
 
     @classmethod
-    def is_remote_for(cls, db: Database, assignment: int) -> bool:
+    def is_remote_for(cls, viewer: Viewer, assignment: int, slot: int) -> bool:
         """Return whether students may read these results from home, which is so only for a quiz on paper.
 
         A quiz that is taken on a school computer is also reviewed only there.
         """
-        return assignment_kind(db, assignment).can_review_at_home
+        return assignment_kind(viewer.db, assignment).can_review_at_home
 
     @property
     def padding_size(self) -> int:

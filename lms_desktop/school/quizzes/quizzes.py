@@ -20,6 +20,7 @@ from lms_desktop.school.courses.assignments import (
     AssignmentInfo,
     SubmissionType,
     assignment_kind,
+    list_assignments,
     require_active_assignment,
     require_assignment_staff,
 )
@@ -39,6 +40,7 @@ from lms_desktop.school.encrypted_items import (
 )
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.quizzes.open_practice import is_open_practice
 from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint, PracticeKey, QuizAnswerKey
 from lms_desktop.school.records import RecordAddress, unlink_blobs
 from lms_desktop.school.remote import Remote, Scope
@@ -726,6 +728,24 @@ def get_quiz(db: Database, assignment: int) -> list[QuizRow]:
         for course, title, max_bytes, settings, manifest, key, scale, key_slot, kind in db.execute(
             sql, (assignment,)
         )
+    ]
+
+
+@query(
+    remote=Remote(
+        rows=Scope.COURSE | Scope.ASSIGNMENT,
+        arguments=Scope.COURSE,
+        where=lambda viewer, row: is_open_practice(viewer, row.assignment),
+        blank={"sitting": (), "grants": (), "retaking": ()},
+    )
+)
+def list_practice_quizzes(db: Database, course: int, now: int) -> list[QuizRow]:
+    """Return a course's practice quizzes that are open at `now` (Unix ms), sorted by due date."""
+    return [
+        quiz
+        for row in list_assignments(db, course)
+        if row.quiz is not None and row.quiz.practice and row.availability.is_open(now)
+        for quiz in get_quiz(db, row.assignment)
     ]
 
 

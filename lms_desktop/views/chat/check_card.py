@@ -10,11 +10,12 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.assessment.walkthrough import HintProgress, Walkthrough
 from lms_desktop.client.courses.sources import Source
-from lms_desktop.client.tutor.practice import QuizQuestion, SelfMarkedQuestion
+from lms_desktop.client.grading.student.item_labels import Verdict, retry_verdict
+from lms_desktop.client.tutor.practice_queue import QuizQuestion, SelfMarkedQuestion
 from lms_desktop.client.tutor.self_check import SelfCheck
 from lms_desktop.i18n import _
-from lms_desktop.views.quizzes.items.hints import HintCard, retry_verdict
-from lms_desktop.views.quizzes.items.item_view import ItemView, Verdict
+from lms_desktop.views.quizzes.items.hints import HintCard
+from lms_desktop.views.quizzes.items.item_view import ItemView
 from lms_desktop.views.tutor.exchange_card import create_source_card
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import (

@@ -27,7 +27,8 @@ from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.session import CommandRef, Role, Session
 from lms_desktop.client.signin import signin
 from lms_desktop.client.tutor.mastery import AnswerTally
-from lms_desktop.client.tutor.practice import PracticeRound, QuizQuestion
+from lms_desktop.client.tutor.practice import PracticeRound
+from lms_desktop.client.tutor.practice_queue import QuizQuestion
 from lms_desktop.client.tutor.practice_results import load_own_history, send_results
 from lms_desktop.client.tutor.reviews import load_class_skills, load_due_reviews, load_own_skills
 from lms_desktop.demo.nodes import create_demo_nodes

@@ -20,9 +20,9 @@ def test_a_former_student_sees_only_the_assignments_that_they_submitted(classroo
     other = world.add_assignment(classroom.instructor, classroom.course)
     world.accept(ann, world.make_submission(classroom.assignment))
     both = (classroom.assignment, other)
-    assert all(map(Viewer(world.db, ann).sees_assignment, both))
+    assert all(map(Viewer(world.db, ann, now=0).sees_assignment, both))
     world.accept(classroom.instructor, CourseUnenrol(classroom.course, (ann,)))
-    assert set(filter(Viewer(world.db, ann).sees_assignment, both)) == {classroom.assignment}
+    assert set(filter(Viewer(world.db, ann, now=0).sees_assignment, both)) == {classroom.assignment}
 
 
 class WorkRow(Row):
@@ -56,7 +56,7 @@ def restore_queries() -> Iterator[None]:
 
 
 def is_answered(classroom: Classroom, name: str, *arguments: object) -> bool:
-    return bool(run_remote_query(classroom.world.db, classroom.ann, (), name, encode(arguments)))
+    return bool(run_remote_query(classroom.world.db, classroom.ann, (), 0, name, encode(arguments)))
 
 
 def test_a_policy_must_declare_a_scope() -> None:
@@ -131,7 +131,7 @@ def test_the_key_that_is_wrapped_for_staff_is_blanked(classroom: Classroom) -> N
     submissions = (world.accept(classroom.ann, world.make_submission(classroom.assignment)),)
     (at_school,) = list_submissions_by_id(world.db, submissions)
     (at_home,) = run_remote_query(
-        world.db, classroom.ann, (), "list_submissions_by_id", encode((submissions,))
+        world.db, classroom.ann, (), 0, "list_submissions_by_id", encode((submissions,))
     )
     assert at_school.staff_wrapped_key
     assert decode(SubmissionRow, at_home.encoded).staff_wrapped_key == b""

@@ -163,7 +163,9 @@ def test_gateway_serves_a_thread_only_to_its_student(classroom: Classroom) -> No
     world.accept(classroom.instructor, ClassAnswer(classroom.course, None, None, "When?", "Friday.", ()))
 
     def count_rows(student: int, name: str, *arguments: int) -> int:
-        return len(run_remote_query(world.db, student, (), name, QUERIES[name].encode_arguments(*arguments)))
+        return len(
+            run_remote_query(world.db, student, (), 0, name, QUERIES[name].encode_arguments(*arguments))
+        )
 
     for name, argument in (
         ("get_thread", thread),

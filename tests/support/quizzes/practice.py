@@ -5,7 +5,12 @@ from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, R
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.client.quizzes.bank.shared_questions import SharedQuestions, SharingReview
-from lms_desktop.client.quizzes.publishing import publish_quiz
+from lms_desktop.client.quizzes.publishing import (
+    load_quiz,
+    load_staff_questions,
+    publish_quiz,
+    replace_answer_key,
+)
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.practice import PracticeRound
 from lms_desktop.client.tutor.practice_results import send_results
@@ -40,3 +45,13 @@ class KeepSharedQuestions(SharingReview):
 
     async def should_protect(self, shared: list[SharedQuestions]) -> bool:
         return False
+
+
+async def correct_question(staff: Session, assignment: int, old: QuizItem, new: QuizItem) -> None:
+    """Replace the key of the published question that has the text of `old`."""
+    quiz = await load_quiz(staff, assignment)
+    question_set = await load_staff_questions(staff, quiz)
+    key = question_set.answer_key
+    assert key is not None
+    index = [item.text for item in key.items].index(old.text)
+    await replace_answer_key(staff, quiz, question_set, key.corrected(index, new))

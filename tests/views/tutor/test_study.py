@@ -34,7 +34,7 @@ from lms_desktop.client.tutor import conversations, tutor
 from lms_desktop.client.tutor.chat import ExchangePhase, ExchangeState
 from lms_desktop.client.tutor.exchanges import AnswerStatus
 from lms_desktop.client.tutor.insights import QuestionGroup
-from lms_desktop.client.tutor.practice import QuizQuestion, SelfMarkedQuestion
+from lms_desktop.client.tutor.practice_queue import QuizQuestion, SelfMarkedQuestion
 from lms_desktop.client.tutor.practice_results import load_histories
 from lms_desktop.client.tutor.reviews import load_own_skills
 from lms_desktop.client.tutor.self_check import SelfCheck, Topic

@@ -4,10 +4,10 @@ from html import escape
 
 from PySide6.QtWidgets import QPushButton
 
+from lms_desktop.assessment.text import captioned
 from lms_desktop.client.grading.student.own_answers import OwnAnswer
 from lms_desktop.documents.preview.content import AttachedImage, Embed
 from lms_desktop.i18n import _
-from lms_desktop.views.quizzes.items.answer_widget import captioned
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.widgets.common import Banner, Card, hbox, label
 

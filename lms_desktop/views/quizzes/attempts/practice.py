@@ -8,15 +8,17 @@ from PySide6.QtWidgets import QBoxLayout, QPushButton, QWidget
 
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.types.base import FULL_CREDIT
-from lms_desktop.client.tutor.practice import PracticeRound, QuizQuestion, SelfMarkedQuestion
+from lms_desktop.client.grading.student.item_labels import Verdict, retry_verdict
+from lms_desktop.client.tutor.practice import PracticeRound
+from lms_desktop.client.tutor.practice_queue import MAX_KEPT_ROUNDS, QuizQuestion, SelfMarkedQuestion
 from lms_desktop.client.tutor.practice_results import send_results
 from lms_desktop.i18n import _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.quizzes.attempts.report_problem import ReportProblemDialog
 from lms_desktop.views.quizzes.attempts.review import explain_button
-from lms_desktop.views.quizzes.items.hints import HintPanel, retry_verdict
-from lms_desktop.views.quizzes.items.item_view import ItemView, Verdict
+from lms_desktop.views.quizzes.items.hints import HintPanel
+from lms_desktop.views.quizzes.items.item_view import ItemView
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.tutor.exchange_card import create_source_card
 from lms_desktop.views.tutor.skills import OwnSkillsPanel
@@ -38,7 +40,6 @@ from lms_desktop.views.widgets.dialogs import form_field, text_edit
 from lms_desktop.views.widgets.direction import logical_margins
 from lms_desktop.views.widgets.reading_order import controls
 
-MAX_KEPT_ROUNDS: Final = 20
 MIN_PANE_HEIGHT: Final = 240
 
 
@@ -123,9 +124,7 @@ class PracticePage(Page):
     def _show_round(self) -> None:
         practice = self.round
         self._problems.set_message("\n".join(practice.problems), "warning")
-        progress = _("Correct: {correct}  ·  To try again: {missed}  ·  Not graded")
-        correct, missed = practice.count_results()
-        self._progress.setText(progress.format(correct=correct, missed=missed))
+        self._progress.setText(practice.describe_progress())
         clear_layout(self._card.body)
         if not practice.queue:
             buttons = self._show_end()
@@ -230,11 +229,8 @@ class PracticePage(Page):
 
     def _show_end(self) -> list[QPushButton]:
         practice = self.round
-        if total := len(practice.correct) + practice.skipped:
-            result = _("Right the first time: {count} of {total}").format(
-                count=len(practice.correct - practice.missed), total=total
-            )
-            self._add(EmptyState("check-circle", _("Practice complete"), result))
+        if outcome := practice.describe_outcome():
+            self._add(EmptyState("check-circle", _("Practice complete"), outcome))
         elif not practice.problems:
             advice = _(
                 "There is no practice quiz or review question for this yet. "
@@ -244,7 +240,7 @@ class PracticePage(Page):
         buttons = [self._link(_("Ask the tutor"), "ask")]
         if self._scope:
             buttons.append(self._link(_("Practise the whole course"), "practice"))
-        if total or practice.problems:
+        if outcome or practice.problems:
             buttons.append(button(_("Start again"), "practice.again", kind="primary", on_click=self._restart))
         return buttons
 

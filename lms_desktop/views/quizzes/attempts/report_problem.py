@@ -3,7 +3,8 @@
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.messages.problem_reports import describe_question, report_problem
-from lms_desktop.client.tutor.practice import PracticeRound, QuizQuestion
+from lms_desktop.client.tutor.practice import PracticeRound
+from lms_desktop.client.tutor.practice_queue import QuizQuestion
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext, Route

@@ -11,9 +11,10 @@ from PySide6.QtWidgets import QLabel, QLineEdit, QWidget
 
 from lms_desktop.assessment.items import option_text
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH, AnswerField, ItemPrompt, Response, ResponseFile
-from lms_desktop.assessment.text import item_plain_text, literal_text, needs_rich_text
+from lms_desktop.assessment.text import captioned, item_plain_text
+from lms_desktop.client.grading.student.item_labels import needs_legend
 from lms_desktop.documents.text_direction import layout_direction
-from lms_desktop.i18n import _, decimal_separator
+from lms_desktop.i18n import _
 from lms_desktop.locales import Locale
 from lms_desktop.text.bidi import is_paragraph_rtl
 from lms_desktop.views.quizzes.items.item_text import ItemText, spoken_item_text
@@ -21,8 +22,6 @@ from lms_desktop.views.viewer.text_direction import is_course_rtl
 from lms_desktop.views.widgets.common import named, vbox
 from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.fields import DropDown
-
-MAX_DROP_DOWN_CHARS = 60
 
 
 class FileHandlers(NamedTuple):
@@ -66,10 +65,7 @@ class OptionInput(ClosedWheelDropDown):
     def __init__(self, object_name: str, accessible_name: str, field: AnswerField) -> None:
         super().__init__(object_name, accessible_name)
         self.legend = ""
-        numbered = any(
-            needs_rich_text(text) or len(item_plain_text(text)) > MAX_DROP_DOWN_CHARS
-            for text in field.options
-        )
+        numbered = needs_legend(field)
         self.addItem(_("Choose ..."), "")
         for number, (option, _source) in enumerate(field.displayed_options, 1):
             text = option_text(field, option)
@@ -105,8 +101,7 @@ class AnswerWidget(QWidget):
         self.prompt = prompt
         self.handlers = handlers
         self.prefix = prefix
-        has_comma = not locale.tag and decimal_separator() == ","
-        self._blank = Response(prompt.item, decimal_comma=has_comma, locale=locale.tag)
+        self._blank = Response.blank(prompt.item, locale)
         self.inputs: list[Any] = []
         self.body = vbox(gap=10)
         self.setLayout(self.body)
@@ -167,9 +162,3 @@ class AnswerWidget(QWidget):
     def set_read_only(self, read_only: bool) -> None:
         for field in self.inputs:
             field.set_read_only(read_only)
-
-
-def captioned(caption: str, text: str) -> str:
-    """Return Markdown for a bold plain-text caption and `text`, on one line if possible."""
-    separator = "\n\n" if "\n" in text or text.startswith("<") else " "
-    return f"<b>{literal_text(caption)}:</b>{separator}{text}\n\n"

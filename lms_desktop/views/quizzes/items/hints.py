@@ -3,13 +3,11 @@
 from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.assessment.items import ItemReview
-from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.assessment.walkthrough import HintProgress, Walkthrough
+from lms_desktop.client.grading.student.item_labels import describe_hint_progress, hint_heading, hint_verdict
 from lms_desktop.i18n import _
 from lms_desktop.locales import get_locale
-from lms_desktop.text.tex_text import replace_tex
-from lms_desktop.views.quizzes.items.item_view import ItemView, Verdict
+from lms_desktop.views.quizzes.items.item_view import ItemView
 from lms_desktop.views.widgets.common import (
     Card,
     ScrollPage,
@@ -24,17 +22,6 @@ from lms_desktop.views.widgets.reading_order import controls
 from lms_desktop.views.widgets.screen_reader import announce
 
 
-def retry_verdict(review: ItemReview) -> Verdict:
-    """Describe an answer that can be tried again, without its points or the correct answer."""
-    if review.credit is None:
-        return Verdict(_("This answer cannot be checked. Rewrite it, or show the answer."), "accent")
-    if review.credit == FULL_CREDIT:
-        return Verdict(_("Correct"), "success")
-    if review.credit > 0:
-        return Verdict(_("Partly correct. Try again."), "warning")
-    return Verdict(_("Incorrect. Try again."), "danger")
-
-
 class HintCard(Card):
     """One hint. Emits `finished` when its sub-question is solved or revealed."""
 
@@ -47,13 +34,10 @@ class HintCard(Card):
         self.view.set_response(hint.response)
         self.view.changed.connect(self._on_input)
         self.view.answer.entered.connect(self._check)
-        heading = _("Hint {number}").format(number=hint.number)
-        if hint.title:
-            heading = _("Hint {number}: {title}").format(number=hint.number, title=replace_tex(hint.title))
         reveal = button(_("Show answer"), f"{name}.reveal", on_click=self._reveal)
         check = button(_("Check"), f"{name}.check", on_click=self._check)
         self._buttons = wrap_layout(hbox(None, reveal, check))
-        title = label(heading, "strong", wrap=True)
+        title = label(hint_heading(hint), "strong", wrap=True)
         title.setMinimumWidth(1)  # it may be one long word
         for widget in (title, self.view, self._buttons):
             self.body.addWidget(widget)
@@ -82,10 +66,8 @@ class HintCard(Card):
         hint = self._hint
         if hint.review is None:
             self.view.show_review(None)
-        elif hint.is_revealed and hint.review.credit != FULL_CREDIT:
-            self.view.show_review(hint.review, verdict=Verdict())
         else:
-            self.view.show_review(hint.review, verdict=retry_verdict(hint.review))
+            self.view.show_review(hint.review, verdict=hint_verdict(hint))
         if hint.is_done:
             self.view.set_read_only(True)
             self._buttons.hide()
@@ -144,12 +126,5 @@ class HintPanel(QWidget):
         self.focus_latest()
 
     def _update_footer(self) -> None:
-        walkthrough = self.walkthrough
-        if not walkthrough.shown[-1].is_done:
-            status = _("Hint {number} of {total}. Answer it to go on.")
-        elif walkthrough.has_next:
-            status = _("Hint {number} of {total}")
-        else:
-            status = _("That was the last hint.")
-        self._status.setText(status.format(number=len(walkthrough.shown), total=walkthrough.total))
-        self._next.setEnabled(walkthrough.can_continue)
+        self._status.setText(describe_hint_progress(self.walkthrough))
+        self._next.setEnabled(self.walkthrough.can_continue)

@@ -2,31 +2,21 @@
 
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import NamedTuple
 
 from PySide6.QtCore import QSignalBlocker, Qt, Signal
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.assessment.items import ItemReview, option_text
+from lms_desktop.assessment.items import ItemReview
 from lms_desktop.assessment.prompts import ItemPrompt, Response, ResponseFile
-from lms_desktop.assessment.readings import localise_key
-from lms_desktop.assessment.text import item_plain_text, literal_text
-from lms_desktop.assessment.types.base import FULL_CREDIT
-from lms_desktop.client.grading.points import describe_credit
+from lms_desktop.assessment.text import captioned
+from lms_desktop.client.grading.student.item_labels import Verdict, describe_solution, score_verdict
 from lms_desktop.i18n import _
 from lms_desktop.locales import NO_LOCALE, Locale
-from lms_desktop.views.quizzes.items.answer_widget import FileHandlers, captioned
+from lms_desktop.views.quizzes.items.answer_widget import FileHandlers
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.quizzes.items.registry import TYPE_WIDGETS
 from lms_desktop.views.widgets.common import Banner, clear_layout, reserve_space, vbox
 from lms_desktop.views.widgets.screen_reader import announce
-
-
-class Verdict(NamedTuple):
-    """The message of the banner below an answer, and its tone. Without text there is no banner."""
-
-    text: str = ""
-    tone: str = "accent"
 
 
 class ItemView(QWidget):
@@ -85,12 +75,12 @@ class ItemView(QWidget):
         self.answer.marked.emit(review is not None and review.credit is not None)
         if review is None:
             return
-        result, tone = verdict or self._result(review)
+        result, tone = verdict or score_verdict(review, self.prompt)
         if self.prompt.fields and result:
             self._review.addWidget(banner := Banner(result, tone))
             if tone in ("success", "accent"):  # a banner announces the other tones itself
                 announce(banner, result)
-        if text := self._solution(review) + review.feedback:
+        if text := describe_solution(review, self.prompt, self.answer.number_locale) + review.feedback:
             feedback = ItemText(f"{self.answer.prefix}.feedback", text, self.prompt.images + review.images)
             feedback.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
             self._review.addWidget(feedback)
@@ -101,26 +91,3 @@ class ItemView(QWidget):
         for index in range(self._review.count()):
             widget = reserve_space(self._review.itemAt(index).widget())
             widget.hide()
-
-    def _result(self, review: ItemReview) -> tuple[str, str]:
-        if review.credit is None and review.solution:
-            return _("Not marked: this answer cannot be checked automatically."), "accent"
-        return describe_credit(review, self.prompt.points)
-
-    def _solution(self, review: ItemReview) -> str:
-        """Return Markdown with the correct answer of each field that lost points."""
-        solution = Response(review.item, review.solution)
-        text = ""
-        for index, (field, value, credit) in enumerate(
-            zip(self.prompt.fields, review.solution, review.parts or (review.credit,), strict=False)
-        ):
-            if credit == FULL_CREDIT:
-                continue
-            caption = _("Correct answer")
-            if len(self.prompt.fields) > 1:
-                part = item_plain_text(field.label) or _("Blank {number}").format(number=index + 1)
-                caption = _("Correct answer ({part})").format(part=part)
-            options = [option_text(field, option) for option in solution.chosen(len(field.options), index)]
-            written = localise_key(value, field, self.answer.number_locale)
-            text += captioned(caption, "\n\n".join(options) or literal_text(written))
-        return text

@@ -10,12 +10,11 @@ from lms_desktop.assessment.attempt_scores import MAX_COMMENT_LENGTH, ResponseMa
 from lms_desktop.assessment.items import QuizItem, option_letter, option_text
 from lms_desktop.assessment.prompts import ItemPrompt
 from lms_desktop.assessment.readings import localise_key
-from lms_desktop.assessment.text import literal_text
+from lms_desktop.assessment.text import captioned, literal_text
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.i18n import _
 from lms_desktop.locales import Locale
-from lms_desktop.views.quizzes.items.answer_widget import captioned
 from lms_desktop.views.quizzes.monitor.bubbles import name_field
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, vbox
 from lms_desktop.views.widgets.dialogs import line_edit

@@ -10,7 +10,7 @@ from lms_desktop.assessment.item_analysis import ItemStatistics
 from lms_desktop.assessment.items import QuizItem, option_letter, option_text
 from lms_desktop.assessment.paper.responses import AnswerState
 from lms_desktop.assessment.quiz import as_bank_item
-from lms_desktop.assessment.text import item_plain_text
+from lms_desktop.assessment.text import captioned, item_plain_text
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.assessment.types.blanks import BLANK_MARKER
 from lms_desktop.client.coursework.corrections.parts import ItemPart
@@ -23,7 +23,6 @@ from lms_desktop.client.quizzes.publishing import replace_answer_key
 from lms_desktop.i18n import _, pgettext
 from lms_desktop.views.corrections import offering_corrections
 from lms_desktop.views.quizzes.bank.quiz_updates import offer_quiz_updates
-from lms_desktop.views.quizzes.items.answer_widget import captioned
 from lms_desktop.views.quizzes.items.body_editor import FlagInput
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
 from lms_desktop.views.quizzes.items.item_text import ItemText

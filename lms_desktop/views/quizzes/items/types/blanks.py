@@ -10,6 +10,7 @@ from PySide6.QtGui import QImage, QMoveEvent, QResizeEvent, QShowEvent, QTextCur
 from PySide6.QtWidgets import QPushButton, QSpinBox, QWidget
 
 from lms_desktop.assessment.numbers import delocalise_numbers
+from lms_desktop.assessment.text import captioned
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.blanks import BLANK_MARKER, Blank, FillInBlanks, blank_marker
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
@@ -18,7 +19,7 @@ from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.documents.preview.content import CodeBlock, Embed, Formula, Markup
 from lms_desktop.i18n import N_, _
 from lms_desktop.text.bidi import has_right_to_left
-from lms_desktop.views.quizzes.items.answer_widget import AnswerWidget, OptionInput, TextInput, captioned
+from lms_desktop.views.quizzes.items.answer_widget import AnswerWidget, OptionInput, TextInput
 from lms_desktop.views.quizzes.items.body_editor import BodyEditor
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.quizzes.items.types.choice import SingleChoiceEditor
