@@ -27,7 +27,7 @@ OTHER_CONTENT = {
         draft topic-key copy-links quiz-answer-key practice-key exam-key grading-scheme scheme-conflict-closed
         import-history subject-coefficient
         manual-column subject-without-reports comment rubric code-tests visible-tests question-batch
-        quiz-release-state revealed-questions shown-item lesson-poll poll-notes""",
+        quiz-release-state revealed-questions shown-item lesson-poll poll-notes question-round""",
 }
 OTHER_TABLES = {
     "Exported with their items": """

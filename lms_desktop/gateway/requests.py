@@ -200,7 +200,8 @@ class StudentRequests:
         register(local.Hello, self._hello)
         register(local.Subscribe, self._acknowledge)
         register(local.GetStatus, self._status)
-        register(local.GetEntry, self._call)
+        for harmless in (local.GetClusterTime, local.GetEntry, ListValueReplicas):
+            register(harmless, self._call)
         register(PresentPermits, self._present_permits)
         register(local.RunQuery, self._run_query)
         register(local.FetchRows, self._fetch_rows)
@@ -211,7 +212,6 @@ class StudentRequests:
         register(local.GetCommandResult, self._call_as_author)
         register(local.GetReceipt, self._get_receipt)
         register(local.GetEscrowKey, self._get_escrow_key)
-        register(ListValueReplicas, self._call)
         register(ReadValues, self._read_values)
         register(PutValue, self._put_value)
         register(PutPiece, self._put_piece)

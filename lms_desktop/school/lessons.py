@@ -13,7 +13,7 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
-from lms_desktop.assessment.items import AnyBody
+from lms_desktop.assessment.items import AnyBody, QuizItem
 from lms_desktop.assessment.prompts import PARTS, ItemPrompt, Line
 from lms_desktop.i18n import N_
 from lms_desktop.school.encrypted_items import EVERYONE, is_live_sql
@@ -29,7 +29,7 @@ from lms_desktop.school.records import (
     RecordRow,
 )
 from lms_desktop.school.remote import Remote, Scope
-from lms_desktop.school.schema import Database, Timestamp
+from lms_desktop.school.schema import Database, Timestamp, Title
 from lms_desktop.wire import Count, Record, Since
 
 MAX_POLLS: Final = 20_000
@@ -37,6 +37,11 @@ MAX_DELAY_MS: Final = 5 * 60_000
 """A step that waited longer than this for a quorum is never shown, because the class has moved on."""
 ANSWER_TOPIC: Final = "poll-answer"
 ANSWER_TTL_S: Final = 86_400
+MAX_ALSO_IN_TIME: Final = 2_000
+MAX_ROUND_QUESTIONS: Final = 50
+"""Each answer takes one of its student's 512 latest values for a day, and their autosaves need those too."""
+MAX_COUNTDOWN_S: Final = 600
+MAX_INLINE_ROUND_BYTES: Final = 50_000
 
 
 def answer_slot(course: int) -> bytes:
@@ -76,6 +81,50 @@ class PollState(IntEnum):
     CLOSED = 2
 
 
+class RoundPlace(Record):
+    """Where a poll stands in a round. It does not name the quiz, which may be a draft.
+
+    Attributes:
+        round: The slot of the `QuestionRound`. It is no higher than the ID of any of the round's polls.
+        number: From 1 to `length`.
+        seconds: The countdown, or 0 for none.
+        is_over: The teacher has ended the round here, and the screens show its result.
+    """
+
+    SINCE = 4
+
+    round: Count
+    number: Annotated[int, Meta(ge=1, le=MAX_ROUND_QUESTIONS)]
+    length: Annotated[int, Meta(ge=1, le=MAX_ROUND_QUESTIONS)]
+    seconds: Annotated[int, Meta(ge=0, le=MAX_COUNTDOWN_S)] = 0
+    is_over: bool = False
+
+
+RoundItems = Annotated[tuple[QuizItem, ...], Meta(max_length=MAX_ROUND_QUESTIONS)]
+
+
+class QuestionRound(RecordContent):
+    """A round's own copy of its questions and keys, so that editing the quiz does not change it.
+
+    The encoded `RoundItems` are stored inline or, if large, in `blob`. Only instructors can read them.
+    """
+
+    TYPE = "question-round"
+    EDITABLE = False
+    POLICY = RecordPolicy(
+        N_("Round of questions to the class"),
+        Changes.NOTHING,
+        versions=1,
+        max_slots=MAX_POLLS,
+        audited=False,
+        since=4,
+    )
+
+    title: Title
+    inline: Annotated[bytes, Meta(max_length=MAX_INLINE_ROUND_BYTES)] = b""
+    blob: RecordBlob | None = None
+
+
 class LessonPoll(RecordContent):
     """A question to the room. Its slot is its ID, which is higher than that of any earlier poll.
 
@@ -86,6 +135,8 @@ class LessonPoll(RecordContent):
         blob: The encoded images of the prompt.
         ended_at: When the teacher revealed or closed it, or None. Later answers do not count, because the
             projector can show the key before a student's computer hears of that.
+        also_in_time: The times of the answers that the teacher's computer already had at `ended_at`, although
+            their students' clocks put them later. None in a school whose rules predate it.
     """
 
     TYPE = "lesson-poll"
@@ -107,6 +158,10 @@ class LessonPoll(RecordContent):
     key: AnyBody | None = None
     blob: RecordBlob | None = None
     ended_at: Timestamp | None = None
+    also_in_time: Annotated[
+        Annotated[tuple[Timestamp, ...], Meta(max_length=MAX_ALSO_IN_TIME)] | None, Since(4)
+    ] = None
+    round: Annotated[RoundPlace | None, Since(4)] = None
 
 
 class PollTotals(Record):
@@ -179,6 +234,18 @@ def list_own_lesson_steps(db: Database, student: int, since: int) -> list[Record
     courses = [course for (course,) in db.execute(sql, (student,))]
     rows = [row for course in courses for row in _list_steps(db, course, since)]
     return [] if rows and list_running_exams(db, student) else rows
+
+
+@query(remote=Remote("reader", rows=Scope.OWN_WORK, arguments=Scope.COURSE))
+def list_round_polls(db: Database, reader: int, course: int, round_id: int, after: int) -> list[RecordRow]:
+    """Return the polls from a round's start on that were saved after a log index, or none in an exam."""
+    sql = f"""{RECORDS_SQL}
+        WHERE d.course = :course AND d.type = :type AND d.assignment = 0 AND d.student = 0
+            AND d.slot >= :round AND d.position > :after AND {is_live_sql("ei")}
+        ORDER BY d.slot"""
+    params = {"course": course, "type": LessonPoll.TYPE, "round": round_id, "after": after}
+    rows = fetch_rows(RecordRow, db.execute(sql, params | {"recipient": EVERYONE, "group": 0}))
+    return [] if rows and list_running_exams(db, reader) else rows
 
 
 @query

@@ -22,7 +22,7 @@ from lms_desktop.client.errors import (
 from lms_desktop.client.formatting import now_ms, set_cluster_clock_offset
 from lms_desktop.client.home_access.devices import open_device_session
 from lms_desktop.client.home_access.gateway_client import GatewayClient, OpenSocket, is_outage, pair_device
-from lms_desktop.client.lessons.answers import OwnPollAnswer
+from lms_desktop.client.lessons.own_answer import OwnPollAnswer
 from lms_desktop.client.lessons.steps import Poll
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.local_marks import keep_marks_in

@@ -450,7 +450,7 @@ async def test_no_query_rpc_or_command_serves_a_stranger_or_a_classmate(
     assert answered - QUERIES.keys() <= {
         *("Hello", "Subscribe", "GetStatus", "GetEntry", "FetchRows", "PresentPermits", "PutPiece"),
         *("ListOutbox", "GetEnvelope", "GetCommand", "GetCommandResult", "GetReceipt"),
-        *("ListValueReplicas", "GetEscrowKey"),
+        *("ListValueReplicas", "GetEscrowKey", "GetClusterTime"),
         "GetChunkProgress",  # answered by the device itself
     }
 

@@ -383,6 +383,6 @@ def test_only_these_staff_records_may_be_replaced_without_a_notice() -> None:
     derived = {
         *("CopyLinks", "ExamKey", "ImportHistory", "IssuedGrade", "PrintRun", "QuizReview", "RestoredKeys"),
         *("QuizReleaseState", "RevealedQuestions", "TeamAnnotations", "TeamWork"),
-        *("TransferMapping", "TransferOffer"),
+        *("QuestionRound", "TransferMapping", "TransferOffer"),
     }
     assert unreported == merged | needs_quorum | markers | live | derived

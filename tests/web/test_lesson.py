@@ -5,7 +5,7 @@ import pytest
 from lms_desktop.client.autosaves.latest_values import read_values
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.lessons import teaching
-from lms_desktop.client.lessons.answers import OwnPollAnswer
+from lms_desktop.client.lessons.own_answer import OwnPollAnswer
 from lms_desktop.client.lessons.questions import choice_question, number_question
 from lms_desktop.school.lessons import ANSWER_TOPIC
 from lms_desktop.web.elements import call, h

@@ -1,9 +1,11 @@
 """Make the question for a poll: from the bank, from what the teacher types, or for one that they speak."""
 
+import re
 import secrets
 from collections.abc import Sequence
 from dataclasses import dataclass
 from fractions import Fraction
+from textwrap import dedent
 from typing import Final
 
 from msgspec.structs import replace
@@ -37,9 +39,13 @@ class PollQuestion:
     key: AnyBody | None = None
 
 
+def has_askable_type(item: QuizItem) -> bool:
+    return isinstance(item.body, _TYPES)
+
+
 def can_ask(item: QuizItem) -> bool:
     """Return whether a question of the bank can be answered in a student's bar."""
-    return isinstance(item.body, _TYPES) and len(item.body.fields()[0].options) <= MAX_OPTIONS
+    return has_askable_type(item) and len(item.body.fields()[0].options) <= MAX_OPTIONS
 
 
 def bank_question(item: QuizItem) -> PollQuestion:
@@ -105,8 +111,23 @@ def text_question(text: str = "", answer: str = "") -> PollQuestion:
     return _question(text, AnswerField(ShortAnswer.kind()), key)
 
 
-def _question(text: str, field: AnswerField, key: AnyBody | None) -> PollQuestion:
+def with_code(question: PollQuestion, code: str) -> PollQuestion:
+    """Return the question with a program below its text, in a fixed-width font and with its indentation."""
+    _require_short(code)
+    code = dedent(code.expandtabs(4)).strip("\n").rstrip()
+    if not code:
+        return question
+    fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", code))])
+    text = f"{question.prompt.text}\n\n{fence}\n{code}\n{fence}".lstrip()
+    return PollQuestion(replace(question.prompt, text=text), question.key)
+
+
+def _require_short(text: str) -> None:
     if len(text) > MAX_QUESTION_LENGTH:
         hint = _("Use 1 to {limit} characters.").format(limit=MAX_QUESTION_LENGTH)
         raise InvalidInputError(_("The question is too long."), hint=hint)
+
+
+def _question(text: str, field: AnswerField, key: AnyBody | None) -> PollQuestion:
+    _require_short(text)
     return PollQuestion(ItemPrompt(0, field.kind, literal_text(text.strip()), 0, (field,)), key)

@@ -41,11 +41,12 @@ PollImages = Annotated[tuple[ItemImage, ...], PARTS]
 
 @dataclass(frozen=True, slots=True)
 class Poll:
-    """A course's `LessonPoll` with its ID."""
+    """A course's `LessonPoll` with its ID. `saved_at` is when the leader took this version (Unix ms)."""
 
     course: int
     id: int
     content: LessonPoll
+    saved_at: int = 0
 
     @property
     def field(self) -> AnswerField:
@@ -58,6 +59,11 @@ class Poll:
     @property
     def is_revealed(self) -> bool:
         return self.content.state is PollState.REVEALED
+
+    @property
+    def ends_round(self) -> bool:
+        """Whether the screens show the result of its round, in place of the question."""
+        return self.content.round is not None and self.content.round.is_over
 
     @property
     def takes_several(self) -> bool:
@@ -79,7 +85,17 @@ class Poll:
 
     @property
     def heading(self) -> str:
-        return _("Your instructor asks again") if self.content.repeats else _("Your instructor asks")
+        place = self.content.round
+        if place is None:
+            return _("Your instructor asks again") if self.content.repeats else _("Your instructor asks")
+        if place.is_over:
+            return _("The round is over")
+        text = (
+            _("Question {number} of {count}, again")
+            if self.content.repeats
+            else _("Question {number} of {count}")
+        )
+        return text.format(number=place.number, count=place.length)
 
     @property
     def placeholder(self) -> str:
@@ -98,10 +114,10 @@ class Poll:
         return key.solution()[0]
 
 
-def is_correct(key: AnyBody | None, response: Response) -> bool | None:
-    """Return whether an answer is fully right, or None if there is no key or a person has to judge it."""
-    fraction = None if key is None else key.evaluate(response).fraction
-    return None if fraction is None else fraction == 1
+async def open_polls(session: Session, rows: Sequence[RecordRow]) -> list[Poll]:
+    """Decrypt the rows of polls. Raises like `open_records`."""
+    records = await open_records(session, LessonPoll, rows)
+    return [Poll(each.row.course, each.row.slot, each.content, each.row.timestamp) for each in records]
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,12 +162,10 @@ async def _open_step(session: Session, rows: Sequence[RecordRow], now: int) -> L
     plan = None
     last_work = 0
     expiries = []
-    for record in await open_records(
-        session, LessonPoll, [row for row in rows if row.type == LessonPoll.TYPE]
-    ):
-        expires_at = min(record.content.asked_at, record.row.timestamp) + POLL_LIFETIME_MS
-        if now < expires_at and record.content.state is not PollState.CLOSED:
-            poll = Poll(record.row.course, record.row.slot, record.content)
+    for latest in await open_polls(session, [row for row in rows if row.type == LessonPoll.TYPE]):
+        expires_at = min(latest.content.asked_at, latest.saved_at) + POLL_LIFETIME_MS
+        if now < expires_at and latest.content.state is not PollState.CLOSED:
+            poll = latest
             expiries.append(expires_at)
     for shown in await open_records(session, ShownItem, [row for row in rows if row.type == ShownItem.TYPE]):
         expires_at = min(shown.content.shown_at, shown.row.timestamp) + ITEM_LIFETIME_MS

@@ -5,6 +5,7 @@ and keep arriving.
 """
 
 import asyncio
+from collections.abc import Sequence
 from dataclasses import replace as replace_fields
 from typing import Final
 
@@ -13,17 +14,21 @@ from msgspec.structs import replace
 from lms_desktop.assessment.items import AnyBody
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.lessons.answers import AnswerCollector, poll_time
+from lms_desktop.client.lessons.countdown import Countdown
 from lms_desktop.client.lessons.questions import PollQuestion, choice_key
-from lms_desktop.client.lessons.steps import Poll, is_correct, load_step
+from lms_desktop.client.lessons.round_scores import RoundResult, RoundScores
+from lms_desktop.client.lessons.steps import Poll, load_step, open_polls
 from lms_desktop.client.lessons.totals import PollResult, count_answers
-from lms_desktop.client.records import load_records, open_records, save_record, upload_blob
+from lms_desktop.client.records import load_records, save_record, upload_blob
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.school.courses.courses import list_members
 from lms_desktop.school.lessons import (
     ANSWER_TTL_S,
+    MAX_ALSO_IN_TIME,
     LessonPoll,
     PollNotes,
     PollState,
+    RoundPlace,
     ShownItem,
     list_recent_polls,
 )
@@ -34,20 +39,26 @@ HISTORY_LENGTH: Final = 100
 
 
 class PollCounter:
-    """Follows the answers of a course's current students to one poll. Call `load` before `read`."""
+    """Follows the answers of a course's current students to one poll. Call `load` before `read`.
 
-    def __init__(self, session: Session, poll: Poll) -> None:
+    Args:
+        previous: The counter of the poll before, whose running totals this one continues.
+    """
+
+    def __init__(self, session: Session, poll: Poll, previous: PollCounter | None = None) -> None:
         self._session = session
         self._collector = AnswerCollector(session, poll)
         self._students: set[int] = set()
         self._notes = PollNotes()
         self._before: PollResult | None = None
         self._counted: tuple[object, PollResult] | None = None
-        self._verdicts: dict[int, bool | None] = {}
+        earlier_scores = previous._scores if previous else None
+        self._scores: RoundScores | None = RoundScores.continuing(earlier_scores, session, poll)
+        self.countdown = Countdown()
         self.poll = poll
 
     async def load(self, poll: Poll, *, compares: bool = True) -> None:
-        """Load the class, the key and the round before. `poll` is the latest version of the same poll."""
+        """Load the class, the key and the poll that it repeats. `poll` is this poll's latest version."""
         session = self._session
         members = await session.query(list_members, poll.course)
         notes = await load_records(session, PollNotes, course=poll.course, slot=poll.id, skip_locked=True)
@@ -63,6 +74,35 @@ class PollCounter:
     async def read(self) -> None:
         """Fetch new answers. It needs no quorum."""
         await self._collector.read()
+
+    async def follow_round(self) -> None:
+        """Bring the countdown and the running totals up to date, if the poll is part of a round."""
+        if self._scores is not None:
+            await self.countdown.follow(self._session, self.poll)
+            await self._scores.update(self.poll, self._collector)
+
+    async def read_stragglers(self) -> None:
+        """Between a round's questions, look for late arrivals among the answers to earlier ones."""
+        if self._scores is not None and not self.poll.is_open:
+            await self._scores.read_stragglers(self.poll)
+
+    def total(self, student: int) -> tuple[int, int] | None:
+        """See `RoundScores.total`."""
+        return self._scores.total(student) if self._scores else None
+
+    @property
+    def round_result(self) -> RoundResult | None:
+        """How the class has done in the poll's round, or None outside a round."""
+        return self._scores.result(self._students) if self._scores else None
+
+    async def stop_answers(self, content: LessonPoll) -> LessonPoll:
+        """Return `content` with what `verdicts.is_in_time` needs in order to refuse answers from now on."""
+        ended_at = await poll_time(self._session)
+        content = replace(content, ended_at=ended_at)
+        if not self._session.supports(replace(content, also_in_time=())):
+            return content
+        await self.read()  # Nobody has seen the key yet, so whatever this finds was in time.
+        return replace(content, also_in_time=tuple(self._collector.times_after(ended_at)[:MAX_ALSO_IN_TIME]))
 
     async def load_result(self, *, compares: bool = True) -> PollResult:
         """Return the result from the answers while they last, and afterwards from the saved totals."""
@@ -92,21 +132,22 @@ class PollCounter:
     @property
     def responses(self) -> dict[int, Response]:
         """The answers by student. Anyone can write a value, so only those of the class count."""
-        answers = self._collector.responses(self.poll.content.ended_at).items()
-        return {student: response for student, response in answers if student in self._students}
+        verdicts = self._collector.verdicts(self.poll, self.key)
+        return {
+            student: verdict.response
+            for student, verdict in verdicts.items()
+            if student in self._students and verdict.response is not None
+        }
 
     @property
     def verdicts(self) -> dict[int, bool | None]:
-        """Whether each student's answer `is_correct`."""
-        self._count()
-        return self._verdicts
+        """Whether each of the `responses` is right, or None without a key."""
+        verdicts = self._collector.verdicts(self.poll, self.key)
+        return {student: verdicts[student].is_correct for student in self.responses}
 
     @property
     def result(self) -> PollResult:
         """The count of the answers that have been read."""
-        return self._count()
-
-    def _count(self) -> PollResult:
         responses = self.responses
         saved = self._notes.totals
         inputs = (self.poll, self.key, responses, self._before, saved)
@@ -116,7 +157,6 @@ class PollCounter:
                 # A late answer has replaced one that counted, or a computer with answers is off.
                 result = replace_fields(result, totals=saved)
             self._counted = inputs, replace_fields(result, before=self._before)
-            self._verdicts = {student: is_correct(self.key, each) for student, each in responses.items()}
         return self._counted[1]
 
 
@@ -129,32 +169,44 @@ async def show_item(session: Session, course: int, plan_id: int) -> WriteResult:
     return await save_record(session, shown, course=course)
 
 
-async def ask(session: Session, course: int, question: PollQuestion) -> WriteResult:
+async def ask(
+    session: Session, course: int, question: PollQuestion, place: RoundPlace | None = None
+) -> WriteResult:
     """Ask the class a question, in place of any earlier one. Raises like `save_record`."""
     await session.require_supported(LessonPoll)
     images = question.prompt.images
     blob = await upload_blob(session, encode(images)) if images else None
-    content = LessonPoll(replace(question.prompt, images=()), 0, blob=blob)
+    content = LessonPoll(replace(question.prompt, images=()), 0, blob=blob, round=place)
     return await _start_poll(session, course, content, question.key)
 
 
-async def ask_again(session: Session, counter: PollCounter) -> WriteResult:
-    """Start another round of a poll, whose chart is compared with this one's."""
+async def ask_again(session: Session, counter: PollCounter, *, stays_in_round: bool = True) -> WriteResult:
+    """Ask a poll's question once more. The new chart is compared with this one's."""
     poll = counter.poll
-    content = replace(poll.content, state=PollState.OPEN, key=None, repeats=poll.id, ended_at=None)
+    place = poll.content.round if stays_in_round and not poll.ends_round else None
+    content = LessonPoll(poll.content.prompt, 0, repeats=poll.id, blob=poll.content.blob, round=place)
     return await _start_poll(session, poll.course, content, counter.key)
+
+
+async def next_poll_id(session: Session, course: int) -> int:
+    """Return an ID above that of every poll of the course."""
+    return _id_after(await load_recent_polls(session, course, 1), await session.now_ms())
+
+
+def _id_after(polls: Sequence[Poll], now: int) -> int:
+    return max([now, *(poll.id + 1 for poll in polls)])
 
 
 async def _start_poll(session: Session, course: int, content: LessonPoll, key: AnyBody | None) -> WriteResult:
     now = await session.now_ms()
-    previous = await _load_recent(session, course, 1)
-    poll_id = max([now, *(poll.id + 1 for poll in previous)])
+    previous = await load_recent_polls(session, course, 1)
+    poll_id = _id_after(previous, max(now, content.round.round if content.round else 0))
     if key is not None:  # Saves commit in order, so the poll is never there without its key.
         await save_record(session, PollNotes(key), course=course, slot=poll_id, wait_s=0)
     sent = await save_record(session, replace(content, asked_at=now), course=course, slot=poll_id)
     for poll in previous:  # only now, so that the new question does not wait for it
         if poll.content.state is not PollState.CLOSED:
-            await _save_totals(session, poll)
+            await _save_totals(session, PollCounter(session, poll))
     return sent
 
 
@@ -177,17 +229,33 @@ async def close_poll(session: Session, poll: Poll) -> WriteResult:
     return await _finish(session, poll, replace(poll.content, state=PollState.CLOSED))
 
 
+async def end_round(session: Session, poll: Poll) -> WriteResult:
+    """Show the result of a poll's round. If the poll is open, its key stays secret and it does not count."""
+    assert poll.content.round is not None
+    place = replace(poll.content.round, is_over=True)
+    return await _finish(session, poll, replace(poll.content, state=PollState.REVEALED, round=place))
+
+
 async def _finish(session: Session, poll: Poll, content: LessonPoll) -> WriteResult:
-    content = replace(content, ended_at=content.ended_at or await poll_time(session))
+    for record in await load_records(session, LessonPoll, course=poll.course, slot=poll.id):
+        stored = record.content  # A colleague may have been first, and verdicts must not change.
+        content = replace(
+            content, key=content.key or stored.key, ended_at=stored.ended_at, also_in_time=stored.also_in_time
+        )
+    counter = PollCounter(session, poll)
+    if content.ended_at is None:
+        content = await counter.stop_answers(content)
+    counter.poll = replace_fields(poll, content=content)
     sent, _saved = await asyncio.gather(  # Count at once, even if the step has to wait for a quorum.
         save_record(session, content, course=poll.course, slot=poll.id),
-        _save_totals(session, replace_fields(poll, content=content)),
+        _save_totals(session, counter),
     )
     return sent
 
 
-async def _save_totals(session: Session, poll: Poll) -> None:
-    result = await PollCounter(session, poll).load_result(compares=False)
+async def _save_totals(session: Session, counter: PollCounter) -> None:
+    poll = counter.poll
+    result = await counter.load_result(compares=False)
     if result.totals.answered:
         notes = PollNotes(result.key, result.totals)
         await save_record(session, notes, course=poll.course, slot=poll.id, wait_s=0)
@@ -199,15 +267,14 @@ async def has_waiting_step(session: Session) -> bool:
     return any(item.label in labels and not item.state.is_settled for item in await session.outbox())
 
 
-async def _load_recent(session: Session, course: int, count: int) -> list[Poll]:
-    rows = await session.query(list_recent_polls, course, count)
-    records = await open_records(session, LessonPoll, rows)
-    return [Poll(course, record.row.slot, record.content) for record in records]
+async def load_recent_polls(session: Session, course: int, count: int) -> list[Poll]:
+    """Return a course's latest `count` polls, newest first."""
+    return await open_polls(session, await session.query(list_recent_polls, course, count))
 
 
 async def load_history(session: Session, course: int) -> list[PollResult]:
     """Return the results of a course's latest `HISTORY_LENGTH` polls, newest first (instructors)."""
-    polls = await _load_recent(session, course, HISTORY_LENGTH)
+    polls = await load_recent_polls(session, course, HISTORY_LENGTH)
     slots = asyncio.Semaphore(4)
 
     async def load(poll: Poll) -> PollResult:

@@ -1,5 +1,6 @@
 """Count a poll's answers, and turn the counts into the bars of a chart."""
 
+import re
 from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
@@ -10,12 +11,14 @@ from lms_desktop.assessment.numbers import parse_quantity
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.text import literal_text
 from lms_desktop.client.lessons.questions import exact_number
-from lms_desktop.client.lessons.steps import Poll, is_correct
+from lms_desktop.client.lessons.steps import Poll
+from lms_desktop.client.lessons.verdicts import is_correct, is_unit
 from lms_desktop.i18n import _
 from lms_desktop.school.lessons import PollTotals
 
 MAX_BARS: Final = 6
 """How many different typed answers get a bar of their own."""
+_ONLY_A_NUMBER: Final = re.compile(r"\A[-+\d .,/^*]+\Z")
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,8 +74,8 @@ class PollResult:
     def _labels(self, picked: Collection[str] | None) -> list[str]:
         labels = [text for text, _count in self._typed]
         if self.before is not None:
-            known = set(map(str.casefold, labels))
-            labels += [text for text, _count in self.before._typed if text.casefold() not in known]
+            known = {_group_of(self.key, text) for text in labels}
+            labels += [text for text, _count in self.before._typed if _group_of(self.key, text) not in known]
         if picked is not None and not self.poll.takes_number:
             labels = [text for text in labels if text.casefold() in picked]
         return labels[:MAX_BARS]
@@ -85,12 +88,12 @@ class PollResult:
                 PollBar(option_letter(index), text, count, index in correct)
                 for index, (text, count) in enumerate(zip(self.poll.options, counts, strict=True))
             ]
-        typed = {text.casefold(): count for text, count in self._typed}
+        typed = {_group_of(self.key, text): count for text, count in self._typed}
         bars = [
             PollBar(
                 "",
                 literal_text(text),
-                typed.get(text.casefold(), 0),
+                typed.get(_group_of(self.key, text), 0),
                 bool(is_correct(self.key, Response(0, (text,)))),
                 typed="" if self.poll.takes_number else text.casefold(),
             )
@@ -105,29 +108,46 @@ class PollResult:
 
 
 def count_answers(poll: Poll, key: AnyBody | None, responses: Collection[Response]) -> PollResult:
-    """Count the responses, one for each student. Equal numbers count together, as do texts in any case."""
+    """Count the responses, one for each student. Equal answers share a bar only if they share a verdict."""
     correct = None if key is None else sum(bool(is_correct(key, response)) for response in responses)
     if option_count := len(poll.options):
         chosen = Counter(option for response in responses for option in response.chosen(option_count))
         options = tuple(chosen[option] for option in range(option_count))
         return PollResult(poll, key, PollTotals(len(responses), correct, options))
     if poll.takes_number:
-        numbers = _most_common([text for response in responses if (text := _number_text(poll, response))])
+        numbers = _most_common(
+            key, [text for response in responses if (text := _number_text(poll, key, response))]
+        )
         return PollResult(poll, key, PollTotals(len(responses), correct, numbers=tuple(numbers[:MAX_BARS])))
-    texts = _most_common([poll.describe(response) for response in responses])
+    texts = _most_common(key, [poll.describe(response) for response in responses])
     return PollResult(poll, key, PollTotals(len(responses), correct), texts)
 
 
-def _number_text(poll: Poll, response: Response) -> str:
-    """Return a number in one spelling, or "". Of what follows it, only a unit of the question is kept."""
+def _number_text(poll: Poll, key: AnyBody | None, response: Response) -> str:
+    """Return the label of a number's bar, or "" if it has none. It is projected, so it has no words.
+
+    Only the label is stored, so it must earn the same verdict as the answer. That is why "56/7" keeps its
+    spelling if the question wants 8, and why a number with a wrong unit may have no bar.
+    """
     units = poll.field.units
     quantity = parse_quantity(response.value(), response.number_locale, units)
-    if quantity is None or (quantity.unit and quantity.unit not in (*units, "%")):
+    if quantity is None or (quantity.unit and not is_unit(quantity.unit)):
         return ""
-    return f"{exact_number(quantity.value)} {quantity.unit}".strip()
+    unit = quantity.unit if quantity.unit in (*units, "%") else ""
+    labels = [f"{exact_number(quantity.value)} {unit}".strip()]
+    if quantity.unit == unit:
+        labels += _ONLY_A_NUMBER.findall(poll.describe(response))
+    verdict = is_correct(key, response)
+    return next((text for text in labels if is_correct(key, Response(0, (text,))) == verdict), "")
 
 
-def _most_common(texts: Sequence[str]) -> list[tuple[str, int]]:
-    spellings: dict[str, str] = {}
-    counts = Counter(spellings.setdefault(text.casefold(), text) for text in sorted(texts, reverse=True))
+def _group_of(key: AnyBody | None, text: str) -> tuple[bool | None, str]:
+    return is_correct(key, Response(0, (text,))), text.casefold()
+
+
+def _most_common(key: AnyBody | None, texts: Sequence[str]) -> list[tuple[str, int]]:
+    spellings: dict[tuple[bool | None, str], str] = {}
+    counts: Counter[str] = Counter()
+    for text, count in sorted(Counter(texts).items(), reverse=True):
+        counts[spellings.setdefault(_group_of(key, text), text)] += count
     return sorted(counts.items(), key=lambda entry: (-entry[1], entry[0]))

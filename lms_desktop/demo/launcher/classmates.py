@@ -8,7 +8,7 @@ from typing import Final
 
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.lessons.answers import OwnPollAnswer
+from lms_desktop.client.lessons.own_answer import OwnPollAnswer
 from lms_desktop.client.lessons.steps import Poll, load_own_step, load_step
 from lms_desktop.client.session import Session
 from lms_desktop.client.signin import signin

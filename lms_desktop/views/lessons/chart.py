@@ -154,7 +154,7 @@ class PollChart(QWidget):
         self._shown: tuple[Poll, Sequence[PollBar], tuple[int, int] | None, frozenset[str]] | None = None
         self._layout_key: object = None
         self._rows: list[_BarRow] = []
-        self._picks: dict[str, QCheckBox] = {}
+        self._picks: dict[int, QCheckBox] = {}  # by row
         self.box = vbox(gap=10)
         self.setLayout(self.box)
 
@@ -197,8 +197,8 @@ class PollChart(QWidget):
             self._build(poll, bars)
         for row, bar in zip(self._rows, bars, strict=True):
             row.show_bar(bar, totals)
-        for text, box in self._picks.items():
-            box.setChecked(text in picks)
+        for number, box in self._picks.items():
+            box.setChecked(bars[number].typed in picks)
         self.resized.emit()
 
     def _build(self, poll: Poll, bars: Sequence[PollBar]) -> None:
@@ -207,9 +207,11 @@ class PollChart(QWidget):
         question.setProperty("role", "lead")
         question.rendered.connect(self.resized)
         self.box.addWidget(question)
-        self._picks = {bar.typed: self._pick_box(bar) for bar in bars if bar.typed and self._can_pick}
+        self._picks = {
+            number: self._pick_box(bar) for number, bar in enumerate(bars) if bar.typed and self._can_pick
+        }
         self._rows = [
-            _BarRow(f"{self._name}.option.{number}", bar, self._images, self._picks.get(bar.typed))
+            _BarRow(f"{self._name}.option.{number}", bar, self._images, self._picks.get(number))
             for number, bar in enumerate(bars)
         ]
         for row in self._rows:

@@ -12,8 +12,8 @@ from PySide6.QtWidgets import QFrame, QGridLayout, QLabel, QLineEdit, QPushButto
 from lms_desktop.assessment.items import option_letter
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH, ItemImage
 from lms_desktop.assessment.text import item_plain_text, needs_rich_text
-from lms_desktop.client.errors import ClientError, NodeUnreachableError
-from lms_desktop.client.lessons.answers import OwnPollAnswer
+from lms_desktop.client.errors import ClientError, InvalidInputError, NodeUnreachableError
+from lms_desktop.client.lessons.own_answer import OwnPollAnswer
 from lms_desktop.client.lessons.steps import BAR_NAME, SHOWN_ITEM_CAPTION, LessonStep, Poll, load_images
 from lms_desktop.client.plan.plan_labels import item_icon
 from lms_desktop.i18n import _
@@ -130,27 +130,32 @@ class LessonBar(QFrame):
             self._clear()
         elif earlier is None or (earlier.course, earlier.id) != (poll.course, poll.id):
             self._start_poll(poll)
-        elif poll != earlier:
-            self._show_answer()
-            announce(self, self._status.text())
+        elif poll != earlier and self._answer is not None:
+            self.tasks.start(self._show_outcome(self._answer, poll), key="refresh")
 
     def _start_poll(self, poll: Poll) -> None:
         self.tasks.cancel()
-        self._answer = OwnPollAnswer(self._context.session, poll)
+        self._answer = OwnPollAnswer(self._context.session, poll, self._answer)
         self._heading.set_full_text(poll.heading)
         self._build(poll, ())
         hint = _("Press {key} to answer.").format(key=FOCUS_KEY) if poll.is_open else ""
         announce(self, f"{poll.heading}: {spoken_item_text(poll.text)} {hint}")
-        self.tasks.start(self._load_answer(self._answer))
+        self.tasks.start(self._load_answer(self._answer, poll), key="refresh")
         if poll.content.blob is not None:
             self.tasks.start(self._load_images(poll))
 
-    async def _load_answer(self, answer: OwnPollAnswer) -> None:
+    async def _load_answer(self, answer: OwnPollAnswer, poll: Poll) -> None:
         with contextlib.suppress(ClientError):  # They can still answer, and it counts once.
-            await answer.load()
+            await answer.refresh(poll)
         if self._field is not None and answer.response is not None and not self._field.text():
             self._field.setText(answer.response.value())
         self._show_answer()
+
+    async def _show_outcome(self, answer: OwnPollAnswer, poll: Poll) -> None:
+        await self._load_answer(
+            answer, poll
+        )  # first, because another computer may have the answer that counts
+        announce(self, self._status.text())
 
     async def _load_images(self, poll: Poll) -> None:
         with contextlib.suppress(ClientError):  # Their descriptions stay in their place.
@@ -218,15 +223,12 @@ class LessonBar(QFrame):
             option.setEnabled(poll.is_open)
             restyle(option, verdict=tone)
             restyle(letter, tone=tone)
-        text, tone = answer.describe(poll)
+        text, tone = answer.describe(poll, self._field.text() if self._field else None)
         if self._field is not None and self._send is not None:
             self._field.setReadOnly(not poll.is_open)
             self._send.setEnabled(poll.is_open)
-            sent = answer.response.value() if answer.response else ""
             if not poll.is_open:
-                self._field.setText(sent)
-            elif sent and self._field.text().strip() != sent:
-                text, tone = _("Your change is not sent yet"), "warning"
+                self._field.setText(answer.response.value() if answer.response else "")
         self._status.setText(text)
         restyle(self._status, tone=tone)
         self._dismiss.setVisible(not poll.is_open)
@@ -239,7 +241,13 @@ class LessonBar(QFrame):
 
     def _enter(self) -> None:
         if self._answer and self._poll and self._poll.is_open and self._field and self._field.text().strip():
-            self._answer.enter(self._field.text())
+            try:
+                self._answer.enter(self._field.text())
+            except InvalidInputError as error:
+                self._status.setText(error.message)
+                restyle(self._status, tone="warning")
+                announce(self, error.message)
+                return
             self.tasks.start(self._deliver(self._answer), key="send")
             self._show_answer()
 

@@ -5,7 +5,7 @@ import contextlib
 from lms_desktop.assessment.items import option_letter
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
 from lms_desktop.client.errors import ClientError, InvalidInputError
-from lms_desktop.client.lessons.answers import OwnPollAnswer
+from lms_desktop.client.lessons.own_answer import OwnPollAnswer
 from lms_desktop.client.lessons.steps import BAR_NAME, SHOWN_ITEM_CAPTION, LessonStep, Poll, load_own_step
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
@@ -30,11 +30,10 @@ async def bar(app: App) -> Element | None:
 
 async def _own_answer(app: App, session: Session, poll: Poll) -> OwnPollAnswer:
     if app.poll_answer is None or not app.poll_answer.belongs_to(session, poll):
-        app.poll_answer = answer = OwnPollAnswer(session, poll)
-        with contextlib.suppress(ClientError):  # They can still answer, and it counts once.
-            await answer.load()
-        return answer
+        app.poll_answer = OwnPollAnswer(session, poll, app.poll_answer)
     answer = app.poll_answer
+    with contextlib.suppress(ClientError):  # They can still answer, and it counts once.
+        await answer.refresh(poll)
     if answer.needs_sending(poll):
         with contextlib.suppress(ClientError):  # The bar says that it is not sent.
             await answer.send()
@@ -108,7 +107,7 @@ async def _open_answer(app: App, poll_id: str) -> OwnPollAnswer:
         app.emit("changed")
         raise InvalidInputError(_("This question is closed."))
     if app.poll_answer is None or not app.poll_answer.belongs_to(session, poll):
-        app.poll_answer = OwnPollAnswer(session, poll)
+        app.poll_answer = OwnPollAnswer(session, poll, app.poll_answer)
     return app.poll_answer
 
 

@@ -16,7 +16,7 @@ import psutil
 
 from lms_desktop.client.connection.link import Event
 from lms_desktop.client.lessons import teaching
-from lms_desktop.client.lessons.answers import OwnPollAnswer
+from lms_desktop.client.lessons.own_answer import OwnPollAnswer
 from lms_desktop.client.lessons.questions import choice_question
 from lms_desktop.client.lessons.steps import Poll, load_own_step
 from lms_desktop.client.session import Session
@@ -134,7 +134,7 @@ async def _answer(teacher: Session, students: Sequence[Session], poll: Poll) -> 
 
     async def answer(student: Session) -> None:
         own = OwnPollAnswer(student, poll)
-        loading = asyncio.create_task(own.load())
+        loading = asyncio.create_task(own.refresh(poll))
         await asyncio.sleep(generator.uniform(0, THINKING_S))
         clicked[student.person.number] = time.perf_counter()
         own.choose(generator.randrange(4))

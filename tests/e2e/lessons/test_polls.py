@@ -20,14 +20,16 @@ from lms_desktop.client.errors import CommandRejectedError, NodeUnreachableError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
-from lms_desktop.client.lessons import answers, teaching
-from lms_desktop.client.lessons.answers import AnswerCollector, OwnPollAnswer
+from lms_desktop.client.lessons import own_answer, teaching
+from lms_desktop.client.lessons.answers import AnswerCollector
+from lms_desktop.client.lessons.own_answer import OwnPollAnswer
 from lms_desktop.client.lessons.questions import (
     bank_question,
     choice_question,
     number_question,
     text_question,
 )
+from lms_desktop.client.lessons.rounds import RoundPlan, RoundPlayer
 from lms_desktop.client.lessons.steps import (
     ITEM_LIFETIME_MS,
     POLL_LIFETIME_MS,
@@ -43,6 +45,7 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.quizzes.bank.shared_questions import SharingReview
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions
+from lms_desktop.client.records import load_records
 from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.workspaces.presence import PresenceReporter, list_raised_hands
@@ -51,12 +54,25 @@ from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY
-from lms_desktop.school.lessons import ANSWER_TOPIC, ANSWER_TTL_S, MAX_DELAY_MS, LessonPoll, PollTotals
+from lms_desktop.school.lessons import (
+    ANSWER_TOPIC,
+    ANSWER_TTL_S,
+    MAX_DELAY_MS,
+    LessonPoll,
+    PollTotals,
+    QuestionRound,
+)
 from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.lab import sign_in, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
-from tests.support.courses.lessons import answer_poll, count_poll, illustrated_question, open_poll
+from tests.support.courses.lessons import (
+    answer_poll,
+    count_poll,
+    illustrated_question,
+    open_poll,
+    start_round,
+)
 from tests.support.people.staff import add_assistant, add_co_teacher, save_group
 from tests.support.polling import eventually
 from tests.support.recovery.backups import back_up, restore_school
@@ -74,12 +90,12 @@ async def shifted(session, ms):
 
 async def answer_with_fast_clock(student, option):
     """Answer as on a computer that is a minute ahead, and cannot reach the leader to learn the time."""
-    with patch.object(answers, "poll_time", return_value=await student.now_ms() + 60_000):
+    with patch.object(own_answer, "poll_time", return_value=await student.now_ms() + 60_000):
         return await answer_poll(student, option)
 
 
 async def finish_poll(room):
-    await ask(room)
+    await start_round(room.instructor, room.course, 2)
     await teaching.reveal(room.instructor, await answer_poll(room.students[0], 1))
 
 
@@ -87,7 +103,13 @@ async def totals(staff, course):
     return [result.totals for result in await teaching.load_history(staff, course)]
 
 
-ONE_RIGHT = [PollTotals(1, 1, (0, 1, 0, 0))]
+async def assert_round_goes_on(staff, course):
+    player = RoundPlayer(staff, course)
+    await player.ask((await player.find_unfinished()).place)
+    assert (await load_step(staff, course)).poll.text == "Question 2?"
+
+
+ONE_RIGHT = [PollTotals(1, 1, (0, 1))]
 
 
 @async_test
@@ -99,7 +121,7 @@ async def test_the_key_is_secret_until_reveal_and_an_answer_is_secret_from_class
     assert (poll.content.key, await load_images(mia, poll)) == (None, item.images)
     classmate = AnswerCollector(yusuf, poll)
     await classmate.read()
-    assert classmate.responses() == {}
+    assert classmate.verdicts(poll, None) == {}
     assert (await count_poll(classroom.instructor, poll)).verdicts == {mia.person.number: True}
     with pytest.raises(CommandRejectedError):
         await teaching.show_item(mia, classroom.course, 1)
@@ -107,7 +129,7 @@ async def test_the_key_is_secret_until_reveal_and_an_answer_is_secret_from_class
     await teaching.reveal(classroom.instructor, poll)
     revealed = (await load_own_step(mia)).poll
     own = OwnPollAnswer(mia, revealed)
-    await own.load()
+    await own.refresh(revealed)
     assert own.describe(revealed) == ("Correct", "success")
     assert OwnPollAnswer(yusuf, revealed).describe(revealed) == ("Correct answer: B", "")
     await teaching.close_poll(classroom.instructor, revealed)
@@ -170,7 +192,7 @@ async def test_an_answer_after_reveal_changes_neither_the_chart_nor_the_totals(c
         await late.send()
     revealed = (await load_step(teacher, classroom.course)).poll
     elsewhere = OwnPollAnswer(yusuf, revealed)
-    await elsewhere.load()
+    await elsewhere.refresh(revealed)
     for answer in (late, elsewhere):
         assert answer.describe(revealed) == (
             "Your answer did not arrive in time. Correct answer: B",
@@ -184,7 +206,9 @@ async def test_an_answer_after_reveal_changes_neither_the_chart_nor_the_totals(c
     await teaching.close_poll(teacher, revealed)
     assert await totals(teacher, classroom.course) == [expected]
     await teaching.ask_again(teacher, watching)
-    assert (await count_poll(teacher, await answer_poll(yusuf, 1))).result.totals == ONE_RIGHT[0]
+    assert (await count_poll(teacher, await answer_poll(yusuf, 1))).result.totals == PollTotals(
+        1, 1, (0, 1, 0, 0)
+    )
 
 
 @pytest.mark.parametrize(
@@ -285,7 +309,8 @@ async def test_a_question_that_waited_too_long_for_a_quorum_is_not_shown(classro
 @async_test
 async def test_erasure_removes_a_students_answer(classroom):
     mia = classroom.students[0]
-    await ask(classroom, text_question("Your name?"))
+    question = QuizItem("Your name?", text_question(answer="Ada").key)
+    await RoundPlayer(classroom.instructor, classroom.course).start(RoundPlan("Names", (question,)))
     poll = await answer_poll(mia, "Mia")
     await teaching.close_poll(classroom.instructor, poll)
     content = await find_personal_content(classroom.admin, person=mia.person.number)
@@ -306,6 +331,7 @@ async def test_totals_outlast_a_key_reset_and_the_years_end_and_are_not_copied(c
         classroom.school.nodes[0], await reinvite(admin, person=account)
     )
     await set_staff(admin, course=classroom.course, people=[admin.person.number, account.person])
+    assert (await RoundPlayer(teacher, classroom.course).find_unfinished()).title == "Recap"
     await archive_course(teacher, course=classroom.course)
     assert await load_own_step(classroom.students[0]) == LessonStep()
     with await shifted(teacher, ANSWER_TTL_S * 1000):
@@ -313,6 +339,7 @@ async def test_totals_outlast_a_key_reset_and_the_years_end_and_are_not_copied(c
     plan = await preview_copy(teacher, course=classroom.course, days=365)
     copy, _problems = await copy_course(teacher, plan=plan, content=Course("Next year", "", ""))
     assert await totals(teacher, copy) == []
+    assert await load_records(teacher, QuestionRound, course=copy) == []
 
 
 @async_test
@@ -373,6 +400,7 @@ async def test_a_poll_that_a_repair_lost_can_be_restored(classroom):
     await eventually(lambda: count_lost_changes(teacher))
     assert await restore_changes(teacher, (await load_lost_changes(teacher)).own) == {}
     assert await totals(teacher, classroom.course) == ONE_RIGHT
+    await assert_round_goes_on(teacher, classroom.course)
 
 
 @pytest.mark.slow
@@ -396,6 +424,7 @@ async def test_polls_survive_a_restore(classroom, tmp_path):
         await wait_for_voters((machine,))
         teacher = await sign_in(classroom.school, classroom.instructor.person.username, machine)
         assert await totals(teacher, classroom.course) == ONE_RIGHT
+        await assert_round_goes_on(teacher, classroom.course)
 
 
 @async_test
@@ -407,7 +436,7 @@ async def test_an_answer_that_was_not_sent_is_called_correct_only_once_it_counts
     own.choose(1)
     with (
         await shifted(mia, 20_000),
-        patch.object(answers, "put_value", side_effect=NodeUnreachableError("")),
+        patch.object(own_answer, "put_value", side_effect=NodeUnreachableError("")),
         suppress(NodeUnreachableError),
     ):
         await own.send()

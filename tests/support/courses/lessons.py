@@ -1,11 +1,16 @@
 """Ask and answer polls without a window."""
 
 from lms_desktop.assessment.items import QuizItem, item_image
-from lms_desktop.client.lessons.answers import OwnPollAnswer
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
+from lms_desktop.client.lessons.own_answer import OwnPollAnswer
 from lms_desktop.client.lessons.questions import choice_key
+from lms_desktop.client.lessons.rounds import RoundPlan, RoundPlayer, list_round_quizzes, plan_round
 from lms_desktop.client.lessons.steps import Poll, load_own_step
 from lms_desktop.client.lessons.teaching import PollCounter
+from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
+from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.client.session import Session
+from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.support.files.images import png
 from tests.support.polling import eventually
 
@@ -15,6 +20,34 @@ def illustrated_question() -> QuizItem:
     image = item_image(png(), ".png")
     body = choice_key(("Circle", "Square", "Star"), 1)
     return QuizItem(f"Which shape is this?\n\n![A shape]({image.name})", body, images=(image,))
+
+
+def numbered_questions(count: int) -> list[QuizItem]:
+    """Return "Question 1?" and so on. The second option of each is right."""
+    return [QuizItem(f"Question {number}?", choice_key(("No", "Yes"), 1)) for number in range(1, count + 1)]
+
+
+async def save_practice_draft(
+    staff: Session, course: int, items: list[QuizItem], title: str = "Recap"
+) -> int:
+    """Add questions to the bank and to a new draft of a practice quiz, and return its plan ID."""
+    bank = ItemBank(staff, course)
+    ids, _sent = await bank.add(items)
+    plan = QuizPlan(tuple(map(FixedQuestion, ids)), QuizSettings(practice=True))
+    plan_id = random_id()
+    await save_quiz_draft(bank, plan_id, QuizDraft(title, plan=plan))
+    return plan_id
+
+
+async def plan_last_quiz(staff: Session, course: int) -> RoundPlan:
+    return await plan_round(ItemBank(staff, course), (await list_round_quizzes(staff, course))[-1])
+
+
+async def start_round(staff: Session, course: int, count: int, seconds: int = 0) -> RoundPlayer:
+    """Ask the first of `count` `numbered_questions`."""
+    player = RoundPlayer(staff, course)
+    await player.start(RoundPlan("Recap", tuple(numbered_questions(count))), seconds)
+    return player
 
 
 async def open_poll(student: Session) -> Poll:
@@ -46,4 +79,5 @@ async def count_poll(staff: Session, poll: Poll) -> PollCounter:
     counter = PollCounter(staff, poll)
     await counter.load(poll)
     await counter.read()
+    await counter.follow_round()
     return counter

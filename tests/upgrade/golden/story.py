@@ -168,7 +168,7 @@ from tests.e2e.remote import submit_from_home
 from tests.support.courses.attendance import mark_lesson
 from tests.support.courses.course_items import add_material, archive_assignment, archive_material
 from tests.support.courses.discussions import topic_content
-from tests.support.courses.lessons import answer_poll, count_poll, illustrated_question
+from tests.support.courses.lessons import answer_poll, count_poll, illustrated_question, start_round
 from tests.support.grades.partners import submit_pair_work
 from tests.support.grades.report_cards import add_tutor_group, issue_all, release_all
 from tests.support.paper.piles import RUN, add_scans, print_copies, read_as
@@ -705,6 +705,8 @@ class Story:
         await teaching.reveal(staff, await answer_poll(self.mia, 1))
         await teaching.ask(staff, self.course, number_question("Half of 4?", "2"))
         await teaching.close_poll(staff, await answer_poll(self.mia, "2"))
+        await start_round(staff, self.course, 2, seconds=30)
+        await teaching.end_round(staff, await answer_poll(self.mia, 1))
 
     async def _collect_and_score(self, program: int) -> None:
         staff, yusuf = self.staff, [self.yusuf.person.number]
