@@ -10,11 +10,11 @@ import pytest
 
 from lms_desktop.cli import tutor
 from lms_desktop.protocol.question_lists import TrialQuestion
-from lms_desktop.protocol.tutor import AnswerFinished, RelevanceReason, TextDelta
+from lms_desktop.protocol.tutor import CPU_DEVICE, AnswerFinished, RelevanceReason, TextDelta
 from lms_desktop.resources import resource
 from lms_desktop.trust.tutor_messages import DialogueTurn, QuotedPassage, has_supported_text
 from lms_desktop.tutor.llm import card_backend, conversion, llama_options, loader, model_store
-from lms_desktop.tutor.llm.backend import Prompt
+from lms_desktop.tutor.llm.backend import EngineStoppedError, Prompt
 from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.llm.llama_backend import LlamaBackend
 from lms_desktop.tutor.llm.llama_program import TEST_DEVICE_VARIABLE, find_program, list_cards
@@ -28,6 +28,7 @@ from tests.tutor.llm.support import generate, run_generator
 pytestmark = pytest.mark.llm
 
 SOFTWARE_PROOF_TIMEOUT_S = 1_800
+CAPITAL = Prompt([{"role": "user", "content": "What is the capital of France? Be brief."}], "")
 PASSAGE = (
     "Corals bleach when the water is too warm for a long time. The heat makes the corals expel the algae "
     "that live in their tissue. Without the algae, the corals lose their colour and turn white."
@@ -72,26 +73,53 @@ def test_smollm2_streams_a_supported_answer(
     assert "white" in answer.text
 
 
-@pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("llama-server"), reason="needs llama-server with Vulkan on the PATH")
-@pytest.mark.timeout(2 * SOFTWARE_PROOF_TIMEOUT_S)
-def test_smollm2_answers_through_vulkan_on_the_software_driver(cache, tmp_path, monkeypatch):
-    """Every layer runs on the driver, as on a card. That is far slower than a card is allowed to be."""
-    monkeypatch.setattr(llama_options, "SIMULATED_CARD_LAYERS", "all")
-    monkeypatch.setattr(card_backend, "PROOF_TIMEOUT_S", SOFTWARE_PROOF_TIMEOUT_S)
+@pytest.fixture
+def software_driver(monkeypatch):
+    """Let Mesa's software Vulkan driver stand in for a card."""
     drivers = sorted(Path("/usr/share/vulkan/icd.d").glob("lvp_icd*.json"))
-    if not drivers:
-        pytest.skip("needs mesa-vulkan-drivers")
+    if not (drivers and shutil.which("llama-server")):
+        pytest.skip("needs mesa-vulkan-drivers, and llama-server with Vulkan on the PATH")
+    monkeypatch.setattr(card_backend, "PROOF_TIMEOUT_S", SOFTWARE_PROOF_TIMEOUT_S)
     monkeypatch.setenv("VK_ICD_FILENAMES", str(drivers[0]))
     monkeypatch.setenv("GGML_VK_VISIBLE_DEVICES", "0")
     assert list_cards(find_program()) == [], "llama.cpp's own variable must not admit it"
     monkeypatch.setenv(TEST_DEVICE_VARIABLE, "0")
 
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("software_driver")
+@pytest.mark.timeout(2 * SOFTWARE_PROOF_TIMEOUT_S)
+def test_the_cpu_takes_over_from_a_server_that_dies_during_an_answer(cache, tmp_path):
+    model = install_smollm2(cache, tmp_path, is_gguf=True)
+    failures = tmp_path / "failures"
+
+    async def kill_after_first_word(backend):
+        async for chunk in backend.stream(Prompt([{"role": "user", "content": "Tell a long story."}], "")):
+            if chunk.text:
+                backend._process.kill()
+
+    with closing(loader.load_model(model, card_failures=failures)) as backend:
+        assert backend.device.startswith("llvmpipe")
+        with pytest.raises(EngineStoppedError):
+            asyncio.run(kill_after_first_word(backend))
+
+    with closing(loader.load_model(model, card_failures=failures)) as backend:
+        assert backend.device == CPU_DEVICE
+        assert "crashed" in str(backend.note)
+        assert "Paris" in generate(backend, CAPITAL)[0]
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("software_driver")
+@pytest.mark.timeout(2 * SOFTWARE_PROOF_TIMEOUT_S)
+def test_smollm2_answers_through_vulkan_on_the_software_driver(cache, tmp_path, monkeypatch):
+    """Every layer runs on the driver, as on a card. That is far slower than a card is allowed to be."""
+    monkeypatch.setattr(llama_options, "SIMULATED_CARD_LAYERS", "all")
+
     with closing(loader.load_model(install_smollm2(cache, tmp_path, is_gguf=True))) as backend:
         assert (backend.device.partition(" ")[0], backend.note) == ("llvmpipe", "")
         assert backend.speed > 0
-        question = Prompt([{"role": "user", "content": "What is the capital of France? Be brief."}], "")
-        answer, choice = generate(backend, question, question._replace(choices=("Yes", "No")))
+        answer, choice = generate(backend, CAPITAL, CAPITAL._replace(choices=("Yes", "No")))
         assert "Paris" in answer
         assert choice in ("Yes", "No")
         assert httpx2.get(f"{backend._address}/props", trust_env=False, timeout=None).status_code == 401
