@@ -112,7 +112,7 @@ class TextPages(ScreenPages):
             self._set_font_size(self._font_limit)
         self._layout_timer.stop()
         self.view.resize(self.width(), max(self.height(), round(document.size().height())))
-        self._tops = _break_into_screens(document, max(self.height(), 1))
+        self._tops = break_into_screens(document, max(self.height(), 1))
         self.go_to(self.current)
 
     def _set_font_size(self, size: int) -> None:
@@ -130,7 +130,7 @@ class TextPages(ScreenPages):
         self.view.move(0, -top)
 
 
-def _break_into_screens(document: QTextDocument, height: int) -> list[int]:
+def break_into_screens(document: QTextDocument, height: int) -> list[int]:
     """Return the top of each screen in pixels. Only a picture that is taller than a screen is cut."""
     lines: list[tuple[int, int]] = []
     block = document.begin()

@@ -2,23 +2,29 @@
 
 import asyncio
 
+from msgspec.structs import replace
+
 from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.client.audit.erasure import erase, find_personal_content
 from lms_desktop.client.courses import copy
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.extensions import close_assignment, grant_extension
 from lms_desktop.client.courses.years import finish_year, load_years
+from lms_desktop.client.grading.grade_drafts import EnteredGrade, save_grade_drafts
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.quizzes.held_answers import send_held_answers
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer, SharedScoringState
+from lms_desktop.client.grading.release.arriving_scores import ArrivingScores
 from lms_desktop.client.grading.release.automatic_release import release_arrived_scores, set_automatic_release
 from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.proctoring import withdraw_question
 from lms_desktop.client.quizzes.release_state import load_release_state
 from lms_desktop.client.records import load_records
+from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.grading.grades import list_released_grade_history
+from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.quizzes.quiz_records import QuizReleaseState, QuizReview
 from tests.e2e.lab import DAY_MS, sign_in
 from tests.support.async_tests import async_test
@@ -31,10 +37,17 @@ from tests.support.quizzes.quiz_items import sample_quiz
 
 
 async def run_page(staff, quiz):
-    """Do what the quiz's page does after each change."""
+    """Score a quiz as its page does, and release what has arrived."""
     scorer = QuizScorer(staff, quiz.assignment)
     assert await scorer.score()
     await release_arrived_scores(staff, await scorer.load())
+
+
+async def run_job(staff, standby_s=0.01):
+    """Do what the app does on any page after signing in."""
+    job = ArrivingScores(staff, standby_s)
+    job.note(ChangeSet.unscoped(Changes.SUBMISSIONS))
+    await job.run()
 
 
 async def decryptable(student, quiz):
@@ -131,6 +144,50 @@ async def test_an_attempt_that_a_person_marks_waits_for_release(classroom):
     await scorer.save_mark(attempt, attempt.responses[1].response, ResponseMark(100))
     await run_page(classroom.admin, quiz)  # The mark may be the autosaved "1" of "10".
     assert await count_releases(staff, student, quiz) == 0
+
+
+@async_test
+async def test_a_draft_that_is_being_edited_waits_for_release(classroom):
+    staff = classroom.instructor
+    commented, untouched = classroom.students
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    for student in classroom.students:
+        await take(student, quiz, "Porto")
+    await run_job(staff)
+    assert await count_releases(staff, untouched, quiz) == 0
+
+    await QuizScorer(staff, quiz.assignment).score()
+    rows = (await load_grading_list(staff, assignment=quiz.assignment)).rows
+    (row,) = (row for row in rows if row.student == commented.person.number)
+    draft = EnteredGrade(row, replace(row.saved_grade, feedback="You should have"))
+    assert not await save_grade_drafts(staff, assignment=quiz.assignment, grades=[draft])
+    await set_automatic_release(staff, quiz, is_on=True)
+    await run_job(staff)
+    assert await count_releases(staff, untouched, quiz) == 1
+    assert await count_releases(staff, commented, quiz) == 0
+
+
+@async_test
+async def test_colleagues_stand_by_while_one_app_releases_and_take_over_from_it(classroom):
+    staff = classroom.instructor
+    first, second = classroom.students
+    await add_co_teacher(classroom)
+    assistant = await add_assistant(classroom)
+    await save_group(classroom, staff, [first, second], [assistant])
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    await set_automatic_release(staff, quiz, is_on=True)
+    await take(first, quiz, "Porto")
+    standing_by = asyncio.create_task(run_job(classroom.admin, standby_s=3600))
+    await run_job(staff, standby_s=3600)
+    standing_by.cancel()
+    (row,) = (
+        row for row in (await load_grading_list(staff, assignment=quiz.assignment)).rows if row.released
+    )
+    assert [score.grader for score in row.released_grade.scores] == [staff.person.number]
+
+    await take(second, quiz, "Faro")  # The teacher's computer is off, and the other two race.
+    await asyncio.gather(run_job(classroom.admin), run_job(assistant))
+    assert await count_releases(staff, second, quiz) == 1
 
 
 @async_test

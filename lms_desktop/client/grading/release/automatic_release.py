@@ -1,5 +1,7 @@
 """Releases a quiz's scores as they arrive, if its staff have chosen that."""
 
+from enum import Enum, auto
+
 from msgspec.structs import replace
 
 from lms_desktop.client.errors import CommandRejectedError
@@ -13,13 +15,21 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.quizzes.quizzes import QuizRow
 
 
+class ReleaseOutcome(Enum):
+    """How an automatic release ended. `OVERTAKEN` means that another app was scoring or releasing too."""
+
+    NOTHING_DUE = auto()
+    RELEASED = auto()
+    OVERTAKEN = auto()
+
+
 async def set_automatic_release(session: Session, quiz: QuizRow, *, is_on: bool) -> WriteResult:
     """Choose whether scores are released as they arrive. Raises like `save_record`."""
     state = await load_release_state(session, quiz)
     return await save_release_state(session, quiz, replace(state, is_automatic=is_on))
 
 
-async def release_arrived_scores(session: Session, results: QuizResults) -> None:
+async def release_arrived_scores(session: Session, results: QuizResults) -> ReleaseOutcome:
     """Release the first score of each new attempt. Call it with fresh results, after `QuizScorer.score`.
 
     Whatever a person should look at first is left for **Release**: a changed grade, a conflict, an answer to
@@ -28,15 +38,17 @@ async def release_arrived_scores(session: Session, results: QuizResults) -> None
     or commented on, because that is saved while it is being typed.
     """
     if not results.release.is_automatic:
-        return
+        return ReleaseOutcome.NOTHING_DUE
     marked = {student for student, _item, _slot in results.marks}
     rows = [row for row in results.active_rows if row.student not in marked]
     arrived = {row.student: row.grade for row in rows if _has_arrived(results, row)}
     if not arrived:
-        return
+        return ReleaseOutcome.NOTHING_DUE
     preview = await preview_release(session, assignment=results.quiz.assignment)
     if preview.shows_answers_early:
-        return
+        return ReleaseOutcome.NOTHING_DUE
+    current = {line.row.student: line.row.grade for line in preview.lines}
+    is_overtaken = any(current.get(student) != grade for student, grade in arrived.items())
     ready = {
         line.row.student
         for line in preview.lines
@@ -44,13 +56,14 @@ async def release_arrived_scores(session: Session, results: QuizResults) -> None
     }
     preview = preview.only_for(ready)
     if not preview.release_count:
-        return
+        return ReleaseOutcome.OVERTAKEN if is_overtaken else ReleaseOutcome.NOTHING_DUE
     try:
         await release_grades(session, preview=preview)
     except CommandRejectedError as error:
-        # A colleague may have been first. Their change starts another pass.
         if error.code not in (Outcome.NOT_CURRENT, Outcome.ALREADY_RELEASED):
             raise
+        is_overtaken = True
+    return ReleaseOutcome.OVERTAKEN if is_overtaken else ReleaseOutcome.RELEASED
 
 
 def _has_arrived(results: QuizResults, row: GradingRow) -> bool:
