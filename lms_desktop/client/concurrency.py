@@ -28,7 +28,12 @@ async def finish_in_thread[**P, T](function: Callable[P, T], *args: P.args, **kw
 
     A thread cannot be interrupted. Use this for a short write that the caller's cleanup must not overtake.
     """
-    task = asyncio.create_task(asyncio.to_thread(function, *args, **kwargs))
+    return await finish(asyncio.to_thread(function, *args, **kwargs))
+
+
+async def finish[T](work: Awaitable[T]) -> T:
+    """Await `work`. A cancellation does not interrupt it, and is raised only once it has ended."""
+    task = asyncio.ensure_future(work)
     try:
         return await asyncio.shield(task)
     except asyncio.CancelledError:

@@ -13,6 +13,7 @@ import msgspec
 import psutil
 
 from lms_desktop.i18n import N_, _
+from lms_desktop.sandbox.file_changes import FileChanges, read_changes
 from lms_desktop.sandbox.image import SandboxUnavailableError, prepare_image
 from lms_desktop.sandbox.messages import (
     PollRun,
@@ -106,8 +107,13 @@ class Sandbox:
         provided: tuple[str, ...] = (),
         limits: RunLimits = TEST_LIMITS,
         on_events: Callable[[list[RunEvent]], object] = lambda _events: None,
+        on_changes: Callable[[FileChanges], object] | None = None,
     ) -> RunResult:
         """Run `script` in a new interpreter, on a temporary copy of `files`. See `StartRun`.
+
+        Args:
+            files: A name that ends in a slash is an empty folder.
+            on_changes: Gets what the program did to the copy, however the run ends.
 
         Raises:
             SandboxUnavailableError: This computer cannot run programs.
@@ -129,6 +135,9 @@ class Sandbox:
                 except BaseException:
                     self.close()
                     raise
+                finally:
+                    if on_changes is not None:
+                        on_changes(read_changes(folder / "work", files, provided, limits))
         except (OSError, ValueError, ResourceLimitError) as error:  # possibly the computer's fault
             result.outcome = RunOutcome.UNSUPPORTED
             receive(RunUpdate([RunEvent("stderr", str(error))]))
@@ -199,7 +208,10 @@ def _scratch_folder(files: ProgramFiles, stdin: str) -> Iterator[Path]:
                 raise ValueError(_("“{name}” is not a valid file name.").format(name=name))
             path = folder / "work" / name
             path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_bytes(data)
+            if name.endswith("/"):
+                path.mkdir(exist_ok=True)
+            else:
+                path.write_bytes(data)
         yield folder
     finally:
         _remove(folder)

@@ -83,11 +83,15 @@ class Traceback:
         """Whether the error only reports a wrong or missing result, and says nothing about the cause."""
         return self.name in ("AssertionError", "TimeoutError")
 
+    @property
+    def meaning(self) -> str:
+        """A translated sentence or two on what this kind of error usually means, or "" for an unusual one."""
+        return next((_(text) for names, text in _EXPLANATIONS.items() if self.name in names), "")
+
     def explain(self) -> str:
         """Return translated plain text that says where the program stopped and what the error means."""
         location = _("Your program stopped at line {line} of {file}:").format(line=self.line, file=self.file)
-        meaning = next((_(text) for names, text in _EXPLANATIONS.items() if self.name in names), "")
-        lines = (location if self.file else "", self.code and f"    {self.code}", self.summary, meaning)
+        lines = (location if self.file else "", self.code and f"    {self.code}", self.summary, self.meaning)
         return "\n".join(filter(None, lines))
 
 

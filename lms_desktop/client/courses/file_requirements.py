@@ -198,6 +198,11 @@ def matches_requirements(requirements: Sequence[RequiredFile], name: str) -> boo
     return not requirements or any(_matches(requirement, name) for requirement in requirements)
 
 
+def is_required(requirements: Sequence[RequiredFile], name: str) -> bool:
+    """Return whether a file is asked for by its name or type, and not merely as any file."""
+    return any(_matches(requirement, name) for requirement in requirements if requirement.names != ("*",))
+
+
 def _satisfies(requirement: RequiredFile, name: str) -> bool:
     return _matches(requirement, name) and (
         not name_problem(name) or any(map(is_shortcut, requirement.names))

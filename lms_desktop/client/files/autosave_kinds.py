@@ -64,6 +64,7 @@ class AutosaveKind(Enum):
 
     # It only lists the files. Their contents are in the working copy.
     WORKSPACE = AutosavePolicy("workspace/", names_assignment=True, is_erasable=True, is_bookkeeping=True)
+    RUN_MARKS = AutosavePolicy("run-marks/", names_assignment=True, is_bookkeeping=True)
     # `practice_copies` has a copy that a key reset does not lock.
     PRACTICE_RESULTS = AutosavePolicy("practice/", is_bookkeeping=True)
     RECEIPT = AutosavePolicy("receipt/", is_bookkeeping=True)

@@ -13,6 +13,7 @@ from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.programming.running import ProgramRunner, read_stored_program
 from lms_desktop.client.programming.suites import CRITERION_IDS, find_stored_tests
+from lms_desktop.client.programming.tested_files import read_tested_files
 from lms_desktop.client.records import load_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
@@ -61,7 +62,9 @@ async def autograde_student(
     if tests is None:
         return AutogradeLine(row, AutogradeState.NOT_SAVED, problem=str(_changed_tests_error()))
     try:
-        files = await read_stored_program(await open_submission(session, version=version))
+        stored = await open_submission(session, version=version)
+        submitted = await read_stored_program(stored)
+        files = await read_tested_files(session, row.assignment, submitted, stored.run_marks)
     except SignedOutError:
         raise
     except ClientError as error:

@@ -3,12 +3,13 @@
 import asyncio
 import posixpath
 from collections.abc import Callable, Collection, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from typing import Self
 
 from msgspec.structs import astuple
 
 from lms_desktop.assessment.code_tests import CaseKind, CodeTestSuite, is_program, is_safe_path
+from lms_desktop.client.concurrency import finish_in_thread
 from lms_desktop.client.errors import InvalidInputError, as_input_error
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.i18n import _
@@ -19,6 +20,7 @@ from lms_desktop.sandbox.autograder import (
     describe_other_language,
     run_limits,
 )
+from lms_desktop.sandbox.file_changes import FileChanges
 from lms_desktop.sandbox.folders import check_program_size
 from lms_desktop.sandbox.layout import overlay
 from lms_desktop.sandbox.messages import RunEvent, RunLimits, RunOutcome
@@ -56,9 +58,17 @@ class ProgramRunner:
         return await self._call(lambda: calibrate(self._sandbox, self.suite, self._on_loop(on_progress)))
 
     async def run(
-        self, files: ProgramFiles, script: str, on_events: Callable[[list[RunEvent]], object]
+        self,
+        files: ProgramFiles,
+        script: str,
+        on_events: Callable[[list[RunEvent]], object],
+        *,
+        on_changes: Callable[[FileChanges], object] | None = None,
     ) -> RunOutcome:
-        """Run a program with the visible support files. Answer each "read" event with `send`."""
+        """Run a program with the visible support files. Answer each "read" event with `send`.
+
+        `on_changes` is called in another thread before this ends, even if it is cancelled.
+        """
         notify = self._on_loop(on_events)
         support = self.suite.for_students().files(CaseKind.SUPPORT)
         provided = {posixpath.join(posixpath.dirname(script), name): data for name, data in support.items()}
@@ -72,6 +82,7 @@ class ProgramRunner:
                 provided=tuple(provided),
                 limits=limits,
                 on_events=notify,
+                on_changes=on_changes,
             )
         )
         return result.outcome
@@ -81,8 +92,15 @@ class ProgramRunner:
         self._sandbox.lines.put(line)
 
     async def _call[T](self, work: Callable[[], T]) -> T:
-        with as_input_error():
-            return await self._loop.run_in_executor(self._thread, work)
+        future = self._thread.submit(work)
+        try:
+            with as_input_error():
+                return await asyncio.wrap_future(future)
+        except asyncio.CancelledError:
+            self._sandbox.stop.set()
+            if future.running():  # It may have files to report.
+                await finish_in_thread(wait, [future])
+            raise
 
     def _on_loop[T](self, callback: Callable[[T], object]) -> Callable[[T], object]:
         def deliver(value: T) -> None:

@@ -30,6 +30,7 @@ class DecryptedSubmission(StoredFiles):
         self.version = version
         self.note = details.note
         self.is_answer_attached = details.is_answer_attached
+        self.run_marks = details.run_marks
 
 
 async def load_file_list(

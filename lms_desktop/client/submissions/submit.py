@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import dataclasses
 import hashlib
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated, Final
@@ -12,6 +12,7 @@ from typing import Annotated, Final
 from msgspec import Meta
 from msgspec.structs import replace
 
+from lms_desktop.assessment.code_tests import is_program
 from lms_desktop.client.audit.rejections import list_unrecorded_rejections
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.file_requirements import (
@@ -40,6 +41,7 @@ from lms_desktop.client.session import CommandRef, Session, rejection_error
 from lms_desktop.client.submissions.claims import find_claim_nonce
 from lms_desktop.client.submissions.decryption import DecryptedSubmission, decrypt_own_details
 from lms_desktop.client.submissions.file_selection import ChosenFolder, select_files
+from lms_desktop.client.submissions.run_marks import load_local_marks, valid_marks
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _
@@ -775,6 +777,7 @@ async def _encrypt_and_queue(
             on_progress(SubmissionProgress(None, done, total))
 
     details, file_list = _describe_files(files, upload.note, nonce)
+    details = replace(details, run_marks=valid_marks(await _find_run_marks(session, upload), files))
     if row.content.kind.takes_text_and_files:
         details = replace(details, is_answer_attached=upload.is_answer_attached)
     manifest = await upload_files(
@@ -810,6 +813,19 @@ async def _encrypt_and_queue(
     return item
 
 
+async def _find_run_marks(session: Session, upload: PendingUpload) -> set[bytes]:
+    """Return the marks of this computer's workspace, and of a version that files were carried over from."""
+    marks: set[bytes] = set()
+    if not any(is_program(entry.file.name) for entry in upload.files):
+        return marks
+    with contextlib.suppress(FileWriteError, CannotDecryptError):  # must not keep her from submitting
+        marks.update(await load_local_marks(session, upload.assignment))
+        has_carried_files = any(entry.is_carried_over for entry in upload.files)
+        if has_carried_files and (last := await _last_version(session, upload.assignment)):
+            marks.update(session.decryptor.decrypt_as_student(last, SubmissionContent).run_marks)
+    return marks
+
+
 async def submit_contents(  # noqa: PLR0913
     session: Session,
     assignment: int,
@@ -821,13 +837,14 @@ async def submit_contents(  # noqa: PLR0913
     attempt: int | None = None,
     is_answer_attached: bool = False,
     received: int | None = None,
+    run_marks: Collection[bytes] = (),
 ) -> OutboxItem:
     """Queue autosaved work as a student's submission. If the user is their staff, it counts as collected.
 
     Args:
         saved_at: When the student saved it, in Unix ms.
         replaces: See `Submission`, also for `attempt` and `received`.
-        is_answer_attached: See `SubmissionContent`.
+        is_answer_attached: See `SubmissionContent`, also for `run_marks`.
     """
     row = await get_assignment(session, assignment)
     files = tuple(file for file, _data in contents)
@@ -836,6 +853,7 @@ async def submit_contents(  # noqa: PLR0913
     nonce = generate_file_nonce()
     context = command_id.context(SUBMISSION, row.course, assignment)
     details, file_list = _describe_files(files, "", nonce)
+    details = replace(details, run_marks=valid_marks(run_marks, files))
     if row.content.kind.takes_text_and_files:
         details = replace(details, is_answer_attached=is_answer_attached)
     blob = b"".join([*(data for _file, data in contents), file_list])

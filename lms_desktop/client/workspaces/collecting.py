@@ -2,7 +2,7 @@
 
 import asyncio
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
@@ -38,6 +38,7 @@ class CollectableWork:
         typed: The typed answer in UTF-8. It is the content of the file whose key is empty.
         kept: The files of the current version that no saved work replaces, and that stay in the new one.
         received: When a storage node had all of this work, in Unix ms, or None to use its commit time.
+        run_marks: See `WorkspaceState`.
     """
 
     row: GradingRow
@@ -48,6 +49,7 @@ class CollectableWork:
     typed: bytes = b""
     kept: Sequence[FileEntry] = ()
     received: int | None = None
+    run_marks: Sequence[bytes] = ()
 
 
 async def preview_collection(
@@ -86,9 +88,12 @@ async def preview_collection(
         is_complete = not errors and workspaces.is_complete
         files = files_to_submit(state.files, grading_list.row.content)
         kept = _not_replaced(submitted, files)
-        received = await arrivals.find_received(row, files, kept)
+        # Running the program after the due date must not make the work late.
+        output = state.output_names(grading_list.row.content)
+        written = [file for file in files if file.entry.name not in output]
+        received = await arrivals.find_received(row, written, kept)
         if states or state.files or row.current_submission:
-            reason = _skip_reason(grading_list, row, files, kept, state.time, now)
+            reason = _skip_reason(grading_list, row, files, kept, state.time, now, output)
         else:
             reason = _("No saved work") if is_complete and not has_unreadable else _("Cannot be collected")
         notes = (
@@ -103,8 +108,9 @@ async def preview_collection(
         )
         note = " · ".join(text for applies, text in notes if applies)
         saved_at = min(state.time, now)
+        typed = answer.text.encode()
         result.append(
-            CollectableWork(row, files, saved_at, reason, note, answer.text.encode(), kept, received)
+            CollectableWork(row, files, saved_at, reason, note, typed, kept, received, state.run_marks)
         )
         if on_progress is not None:
             on_progress(len(result), len(rows))
@@ -219,17 +225,20 @@ def _skip_reason(
     kept: Sequence[FileEntry],
     saved_at: int,
     now: int,
+    output: Collection[str],
 ) -> str:
     if row.is_shared:  # Collecting leftover notes would replace the work that staff confirmed.
         return _("Already submitted")
     if (current := row.current_version) is not None:
         submitted = {(file.name, file.sha256) for file in grading_list.files.get(current.submission, ())}
         entries = [*(file.entry for file in files), *kept]
-        is_same = submitted == {(entry.name, entry.sha256) for entry in entries}
+        differences = submitted ^ {(entry.name, entry.sha256) for entry in entries}
+        is_same = all(name in output for name, _sha256 in differences)
         is_final = not current.is_late and not current.is_collected and has_passed(row.due, now)
         if is_same or saved_at <= current.queued_at or is_final:
             return _("Already collected") if current.is_collected else _("Already submitted")
-    return "" if any(file.entry.size and not file.is_starter for file in files) else _("No changes yet")
+    written = (file for file in files if not file.is_starter and file.entry.name not in output)
+    return "" if any(file.entry.size for file in written) else _("No changes yet")
 
 
 async def read_collectable(session: Session, work: CollectableWork, file: WorkspaceFile) -> bytes:
@@ -267,4 +276,5 @@ async def collect_work(session: Session, work: CollectableWork) -> OutboxItem:
         replaces=row.current_submission,
         is_answer_attached=is_answer_attached,
         received=work.received,
+        run_marks=work.run_marks,
     )

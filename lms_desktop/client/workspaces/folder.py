@@ -63,8 +63,12 @@ class WorkspaceFolder:
         self._has_modes = has_modes
         self._hashes: dict[str, tuple[tuple[int, ...], bytes]] = {}
 
-    def scan(self, assignment: Assignment, known: Mapping[str, WorkspaceFile]) -> FolderListing:
+    def scan(
+        self, assignment: Assignment, known: Mapping[str, WorkspaceFile], included: Collection[str] = ()
+    ) -> FolderListing:
         """List and hash the files. Small ones come first, so that a huge one cannot crowd them out.
+
+        The files in `known` and `included` are listed even if .gitignore names them.
 
         Raises:
             InvalidInputError: The folder has too many entries to list.
@@ -73,7 +77,7 @@ class WorkspaceFolder:
         start = len(self.path.name) + 1
         listing = _list_unsynced(scanned, start, known)
         found = {name[start:] for name, _path in scanned.files}
-        statuses = self._stat_files(listing, {*known, *found})
+        statuses = self._stat_files(listing, {*known, *found, *included})
         listing.respelled = _find_respelled(statuses, found)
         names = sorted(statuses.keys() - listing.respelled, key=lambda name: (name not in known, name))
         portable = dict(zip(names, portable_paths(names), strict=True))

@@ -47,6 +47,7 @@ def files_to_submit(files: Iterable[WorkspaceFile], assignment: Assignment) -> l
 
 async def prepare_workspace_submission(workspace: Workspace) -> PreparedSubmission:
     """Check the folder's files, synced or not, for `submit_files`. Raises as `prepare_submission`."""
+    await workspace.wait_for_run()
     await workspace.buffers.save()
     await workspace.open()
     files = workspace.state.files
@@ -83,7 +84,9 @@ async def read_files(workspace: Workspace) -> dict[str, bytes]:
         await workspace.open()
     await workspace.buffers.save()
     root = workspace.folder.path
-    return await asyncio.to_thread(lambda: {name: _read(root, name) for name in _scan(workspace, root).files})
+    return await asyncio.to_thread(
+        lambda: {name: _read(root, name) for name in list_files(workspace, root).files}
+    )
 
 
 async def export_workspace(workspace: Workspace, parent: Path) -> Path:
@@ -164,7 +167,7 @@ def _import(workspace: Workspace, chosen: Path) -> tuple[list[str], dict[str, st
     base = _read_base(source)
     entries = base.files if base else [file.entry for file in current.values() if file.is_starter]
     hashes = {entry.name: entry.sha256 for entry in entries}
-    listing = _scan(workspace, source)
+    listing = list_files(workspace, source)
     imported = []
     listing.files.pop(EXPORT_MARKER, None)
     for name, entry in listing.files.items():
@@ -178,9 +181,10 @@ def _import(workspace: Workspace, chosen: Path) -> tuple[list[str], dict[str, st
     return imported, listing.problems
 
 
-def _scan(workspace: Workspace, root: Path) -> FolderListing:
+def list_files(workspace: Workspace, root: Path) -> FolderListing:
+    """Scan a workspace's folder, or a copy of it, without disturbing a sync. Blocking."""
     folder = WorkspaceFolder(root, has_modes=False)  # On a FAT stick, all files are executable or none.
-    return folder.scan(workspace.row.content, workspace.state.by_name)
+    return folder.scan(workspace.row.content, workspace.state.by_name, workspace.written_by_runs)
 
 
 def _read(root: Path, name: str) -> bytes:

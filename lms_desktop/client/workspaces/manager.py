@@ -142,6 +142,8 @@ class WorkspaceManager:
     async def suspend(self) -> None:
         """Checkpoint, report the student as away and stop. Call this before the keys are wiped."""
         self.stop()
+        for workspace in self.opened:
+            await workspace.wait_for_run()
         if not self._session.locked:
             await self.flush(checkpoint=True)
             for workspace in self.opened:

@@ -16,8 +16,11 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from lms_desktop.client.autosaves.synced_autosaves import WORKSPACE_TOPIC
+from lms_desktop.client.courses.file_requirements import is_required
 from lms_desktop.client.files.archives import PackedFile
 from lms_desktop.client.files.file_names import portable_paths
+from lms_desktop.client.keys.encryption import RunMarks
+from lms_desktop.client.submissions.run_marks import run_mark, valid_marks
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.encrypted_items import ItemPlaintext
@@ -26,7 +29,7 @@ from lms_desktop.school.schema import Timestamp
 from lms_desktop.school.workspaces.workspaces import Dot
 from lms_desktop.trust.item_encryption import encrypted_size
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, FileEntry
-from lms_desktop.wire import Count, Hash, Record
+from lms_desktop.wire import Count, Hash, Record, Since
 
 CONFLICT_MARKER: Final = ".conflict-"
 MAX_FOLDERS: Final = 500
@@ -70,6 +73,7 @@ class WorkspaceState(ItemPlaintext):
         folders: The folders that were empty when first seen, each with the dot of that save.
         folder_keys: The keys that decrypt unsynced files, such as `.git`, on the computers that have them.
             Each passphrase reset adds one.
+        run_marks: Which files are as the editor's Run left them. See `client.submissions.run_marks`.
     """
 
     TYPE = WORKSPACE_TOPIC
@@ -80,6 +84,7 @@ class WorkspaceState(ItemPlaintext):
     time: Timestamp = 0
     folders: Annotated[tuple[tuple[str, Dot], ...], Meta(max_length=MAX_FOLDERS)] = ()
     folder_keys: Annotated[tuple[Hash, ...], Meta(max_length=MAX_FOLDER_KEYS)] = ()
+    run_marks: Annotated[RunMarks, Since(4)] = ()
 
     def __repr__(self) -> str:
         return f"WorkspaceState(dot={self.dot})"
@@ -91,6 +96,18 @@ class WorkspaceState(ItemPlaintext):
     def with_folder_keys(self, keys: Iterable[bytes]) -> WorkspaceState:
         """Return a copy that also has these keys."""
         return replace(self, folder_keys=tuple(sorted({*self.folder_keys, *keys})[:MAX_FOLDER_KEYS]))
+
+    def with_run_marks(self, marks: Iterable[bytes]) -> WorkspaceState:
+        """Return a copy that also has those of these marks that are true of its files."""
+        entries = (file.entry for file in self.files)
+        return replace(self, run_marks=valid_marks({*self.run_marks, *marks}, entries))
+
+    def output_names(self, assignment: Assignment) -> set[str]:
+        """Return the files that are only a by-product of running the program, and so not new work."""
+        marks = set(self.run_marks)
+        entries = (file.entry for file in self.files if marks)
+        names = (entry.name for entry in entries if run_mark(entry.name, entry.sha256) in marks)
+        return {name for name in names if not is_required(assignment.required_files, name)}
 
     @property
     def by_name(self) -> dict[str, WorkspaceFile]:
@@ -126,7 +143,8 @@ class WorkspaceState(ItemPlaintext):
         names = portable_paths([file.entry.name for file in ordered])
         renamed = tuple(_rename(file, name, dot) for file, name in zip(ordered, names, strict=True))
         clock = tuple(dict(sorted([*self.clock, *seen, dot])).items())
-        return WorkspaceState(renamed, clock, dot, time, self.folders, self.folder_keys)
+        successor = WorkspaceState(renamed, clock, dot, time, self.folders, self.folder_keys)
+        return successor.with_run_marks(self.run_marks)
 
 
 def conflict_name(name: str, sha256: bytes) -> str:
@@ -178,7 +196,7 @@ def merge(ours: WorkspaceState, theirs: WorkspaceState, dot: Dot, now: int = MAX
         if name in in_both or not other.has_seen(added)
     }
     merged = ours.advance(files, dot, max(ours.time, theirs.time, key=true_time), theirs.clock)
-    return merged.with_folders(folders).with_folder_keys(theirs.folder_keys)
+    return merged.with_folders(folders).with_folder_keys(theirs.folder_keys).with_run_marks(theirs.run_marks)
 
 
 def merge_all(states: Iterable[WorkspaceState], now: int = MAX_TIMESTAMP) -> WorkspaceState:

@@ -10,7 +10,7 @@ import hashlib
 import os
 import secrets
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -33,6 +33,7 @@ from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.client.files.preflight import CheckedFile, read_limited
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import working_copies
+from lms_desktop.client.submissions.run_marks import load_local_marks, save_local_marks, without_names
 from lms_desktop.client.workspaces import storage
 from lms_desktop.client.workspaces.buffers import EditBuffers, UnwrittenCode
 from lms_desktop.client.workspaces.folder import FolderListing, WorkspaceFolder, unreadable_text
@@ -56,6 +57,7 @@ from lms_desktop.wire import Count, Record
 
 CHECKPOINT_INTERVAL_S: Final = 600
 AUTOSAVE_PREFIX: Final = AutosaveKind.WORKSPACE.prefix
+_RUN_TIMEOUT_S: Final = 10.0
 
 
 class LocalWorkspace(Record):
@@ -82,6 +84,8 @@ class Workspace:
         quarantined: Saves from before a passphrase reset that await `resolve_quarantined`.
         error: Why the last sync failed, or "".
         uploaded_bytes: How much has been uploaded so far.
+        run_lock: Held from when a run in the editor reads the files until its changes are in the folder.
+        written_by_runs: The names that such runs have written since sign-in. .gitignore does not apply.
     """
 
     def __init__(
@@ -103,6 +107,10 @@ class Workspace:
         self.error = self.warning = ""
         self.quarantined: list[tuple[ReceivedValue, WorkspaceState]] = []
         self.uploaded_bytes = 0
+        self.run_lock = asyncio.Lock()
+        self.written_by_runs: frozenset[str] = frozenset()
+        self._unrecorded_marks: set[bytes] = set()  # those of files that `state` does not have yet
+        self._local_marks: set[bytes] = set()  # as last stored on this computer
         self._clock = clock
         self._lock = asyncio.Lock()
         self._replica = secrets.randbits(52) + 1
@@ -144,6 +152,32 @@ class Workspace:
     def conflicts(self) -> list[str]:
         """The names of the copies that were kept because a file was changed in two places."""
         return [name for name in self.state.by_name if CONFLICT_MARKER in name]
+
+    @property
+    def run_marks(self) -> set[bytes]:
+        """Which files are as a run left them. See `client.submissions.run_marks`."""
+        return self._unrecorded_marks.union(self.state.run_marks)
+
+    async def expect_run_files(self, marks: Mapping[str, bytes | None]) -> None:
+        """Store the marks, by name, of files that are about to be written. Raises `FileWriteError`.
+
+        They come first, so that neither a sync nor a power cut can make the files pass for the student's.
+        """
+        self.written_by_runs = self.written_by_runs.union(marks)
+        self._unrecorded_marks = without_names(self._unrecorded_marks, marks)
+        self._unrecorded_marks.update(filter(None, marks.values()))
+        await self._store_marks()
+
+    async def _store_marks(self) -> None:
+        if (marks := self.run_marks) != self._local_marks:
+            await save_local_marks(self.session, self.row.assignment, marks)
+            self._local_marks = marks
+
+    async def wait_for_run(self) -> None:
+        """Wait until a run that has just been stopped has saved its files."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(_RUN_TIMEOUT_S), self.run_lock:
+                pass
 
     async def exists(self) -> bool:
         """Return whether the student has started on any computer, and bring `warning` up to date."""
@@ -249,6 +283,11 @@ class Workspace:
         erasure = await own_erasure(session)
         is_erased = local is not None and erasure.covers(local.state.time, local.erasure_stamp)
         await asyncio.to_thread(self._load, None if is_erased else local)
+        self._local_marks = set(await load_local_marks(session, self.row.assignment))
+        if not is_erased:
+            self._unrecorded_marks = self._local_marks.difference(local.state.run_marks if local else ())
+        else:
+            await self._store_marks()
         if local and is_erased:  # Files that have changed since the erasure count as new.
             await session.local_autosaves.delete(self._unwritten)
             for file in local.state.files:
@@ -320,7 +359,8 @@ class Workspace:
             now = await self.session.now_ms()
             files = (replace(file, dot=dot, time=now) for file in earlier.files)
             folders = dict.fromkeys(dict(earlier.folders), dot)
-            await self._check_out(self.state.advance(files, dot, now).with_folders(folders), None)
+            restored = self.state.advance(files, dot, now).with_folders(folders)
+            await self._check_out(restored.with_run_marks(earlier.run_marks), None)
         await self.sync()
 
     async def resolve_quarantined(self, *, keep: bool) -> None:
@@ -414,11 +454,13 @@ class Workspace:
         local = LocalWorkspace(self.state, is_stored, await self.session.erasure_stamp())
         with contextlib.suppress(FileWriteError):  # An outdated base causes a needless conflict at worst.
             await self.session.local_autosaves.save(self._draft, local)
+            await self._store_marks()
 
     async def _set_state(self, state: WorkspaceState) -> None:
         if state is not self.state:
             self._needs_checkpoint |= not (self.state.clock and state.has_same_content(self.state))
             self.state = state
+            self._unrecorded_marks.difference_update(state.run_marks)
             self.is_durable = False
             await self._save_locally(is_stored=False)
 
@@ -431,7 +473,7 @@ class Workspace:
         await self.buffers.flush()
         files = self.state.by_name
         noticed = self._changes_noticed
-        listing = await asyncio.to_thread(self.folder.scan, self.row.content, files)
+        listing = await asyncio.to_thread(self.folder.scan, self.row.content, files, self.written_by_runs)
         self.listing = listing
         if files and not listing.files:  # The folder was wiped, which must not wipe it on other computers.
             self._on_disk.clear()
@@ -447,7 +489,7 @@ class Workspace:
         if has_edits or folders != dict(self.state.folders):
             changed_at = now if has_edits else self.state.time
             state = await asyncio.to_thread(self.state.advance, files.values(), dot, changed_at)
-            await self._set_state(state.with_folders(folders))
+            await self._set_state(state.with_folders(folders).with_run_marks(self._unrecorded_marks))
         self._changes_recorded = noticed
 
     async def _find_deleted(self, listing: FolderListing) -> set[str]:

@@ -5,7 +5,8 @@ from collections.abc import Sequence
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QTabWidget, QWidget
 
-from lms_desktop.client.programming.running import check_program
+from lms_desktop.assessment.code_tests import is_program
+from lms_desktop.client.programming.running import check_program, choose_script
 from lms_desktop.i18n import N_, _
 from lms_desktop.sandbox.process import ProgramFiles
 from lms_desktop.views.programming.code_editor import LEAVING_HINT
@@ -22,12 +23,14 @@ from lms_desktop.views.widgets.common import (
     label,
     make_splitter,
     named,
+    relabel,
     shortcut,
     vbox,
     wrap_layout,
 )
 from lms_desktop.views.widgets.notice_area import ContentWithNotices
 
+_MAX_PROGRAM_NAME_PX = 130  # on the Run button, which shares a row with four others
 WIDE_SIDE_SHARE = 0.42  # of the width, for a tab that needs more room than the instructions
 
 
@@ -55,6 +58,10 @@ class EditorPage(Page):
         self.source.moved.connect(self._show_position)
         self.results = ResultsPane(self, self._read_program)
         self.results.line_chosen.connect(self._show_line)
+        self.results.files_bar.files_changed.connect(
+            lambda deleted: self.tasks.start(self.source.follow_run(deleted))
+        )
+        self.source.shown.connect(self._name_program)
         self.results.running_changed.connect(self._on_running_changed)
         self.side = named(QTabWidget(tabBarAutoHide=True, documentMode=True), "code.side", _("Side panel"))
         self.saving = label("", "small")
@@ -65,7 +72,7 @@ class EditorPage(Page):
             kind="primary",
             icon_name="play",
             tooltip="Ctrl+R",
-            on_click=lambda: self.results.run(self.source.name),
+            on_click=lambda: self.results.run(self.source.project, self._choose_program()),
         )
         self._stop = button(
             _("Stop"), "code.stop", icon_name="stop", tooltip="Ctrl+F2", on_click=self.results.stop
@@ -76,10 +83,10 @@ class EditorPage(Page):
             "code.test",
             icon_name="check-circle",
             tooltip="Ctrl+T",
-            on_click=self.results.test,
+            on_click=lambda: self.results.test(self.source.project),
         )
         shortcut(self, "Ctrl+R", self._run.click)
-        shortcut(self, "Ctrl+T", lambda: self.results.test() if self.test_button.isVisible() else None)
+        shortcut(self, "Ctrl+T", lambda: self.test_button.click() if self.test_button.isVisible() else None)
         shortcut(self, "Ctrl+F2", self.results.stop)
         self.loaded.connect(self.source.focus_editor)
 
@@ -123,6 +130,19 @@ class EditorPage(Page):
         self.side.removeTab(self.side.indexOf(widget))
         self.side.setVisible(self.side.count() > 0)
 
+    def _choose_program(self) -> str:
+        """Return the file that Run runs, or "" if there is no program."""
+        names = {self.source.name, *self.source.project.names}
+        if self.source.program in names or not any(map(is_program, names)):
+            return self.source.program
+        return choose_script(names, self.results.suite.script)
+
+    def _name_program(self) -> None:
+        name = self._choose_program()
+        shortened = self._run.fontMetrics().elidedText(name, Qt.TextElideMode.ElideLeft, _MAX_PROGRAM_NAME_PX)
+        text = _("Run {name}") if name else _("Run")
+        relabel(self._run, text.format(name=shortened.replace("&", "&&")), text.format(name=name))
+
     def _show_position(self) -> None:
         editor = self.source.editor
         if editor is None:
@@ -140,7 +160,7 @@ class EditorPage(Page):
 
     def _show_line(self, name: str, line: int) -> None:
         async def show() -> None:
-            await self.source.show_file(name)
+            await self.source.show_file(name, keeps_program=True)
             if (editor := self.source.editor) is not None:
                 editor.show_error_at(line)
                 editor.setFocus()

@@ -12,6 +12,7 @@ from lms_desktop.client.programming.autograding import format_pass_count
 from lms_desktop.client.programming.running import ProgramRunner
 from lms_desktop.i18n import N_, _
 from lms_desktop.sandbox.autograder import CaseResult, CaseStatus
+from lms_desktop.text.tracebacks import find_traceback
 from lms_desktop.views.programming.console import OutputView
 from lms_desktop.views.programming.run_dialog import ProgramReader
 from lms_desktop.views.widgets.common import Banner, hbox, named, relabel, vbox, wrap_layout
@@ -33,6 +34,17 @@ _DIFF_LINES = 300
 _CONTEXT_LINES = 5
 _MAX_INPUT_CHARS = 20_000
 _MAX_LINE_CHARS = 2_000
+
+
+def write_meaning(view: OutputView, errors: str) -> str:
+    """Add to a view what the traceback at the end of `errors` means, if that is known, and return it."""
+    last_error = errors.rpartition("Traceback (most recent call last):")[2]  # not the one that led to it
+    traceback = find_traceback(last_error)
+    if traceback is None or not traceback.meaning:
+        return ""
+    separator = "\n" if view.document().lastBlock().text() else ""
+    view.write(separator + traceback.meaning, "accent")
+    return traceback.meaning
 
 
 class CaseResultsView(QWidget):
@@ -95,6 +107,8 @@ class CaseResultsView(QWidget):
         self._details_field.setVisible(is_unit or bool(result and result.message))
         if result is not None:
             self.details.write(result.message or _(_LABELS[result.status]))
+            if result.status in (CaseStatus.ERROR, CaseStatus.FAILED):
+                write_meaning(self.details, result.message)
             if not is_unit:
                 self._input.write(result.case.text[:_MAX_INPUT_CHARS])
                 expected, actual = map(normalize_output, (result.case.expected, result.output))

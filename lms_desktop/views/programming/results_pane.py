@@ -4,17 +4,20 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any
 
 from PySide6.QtCore import Signal
+from PySide6.QtGui import QTextCursor
 from PySide6.QtWidgets import QStackedWidget, QWidget
 
-from lms_desktop.assessment.code_tests import CodeTestSuite, is_program
+from lms_desktop.assessment.code_tests import CodeTestSuite
 from lms_desktop.client.programming.autograding import format_pass_count
+from lms_desktop.client.programming.projects import CodeProject
 from lms_desktop.client.programming.running import ProgramRunner, choose_script
 from lms_desktop.client.programming.tutor import prepare_error_question, prepare_question
 from lms_desktop.i18n import _
 from lms_desktop.sandbox.messages import RunOutcome
 from lms_desktop.sandbox.process import ProgramFiles
 from lms_desktop.school.courses.assignments import AssignmentRow
-from lms_desktop.views.programming.results import CaseResultsView
+from lms_desktop.views.programming.results import CaseResultsView, write_meaning
+from lms_desktop.views.programming.run_files_bar import RunFilesBar
 from lms_desktop.views.programming.run_panel import RunPanel
 from lms_desktop.views.screen.page import Page, Route
 from lms_desktop.views.widgets.common import Banner, button, hbox, vbox
@@ -65,17 +68,19 @@ class ResultsPane(QWidget):
         self._stack = QStackedWidget()
         self._stack.addWidget(self._run_view)
         self._stack.addWidget(self._results)
-        self.setLayout(vbox(self._status, self._stack, gap=6, stretch=1))
+        self.output = self._console.output
+        self.files_bar = RunFilesBar(page)
+        self.setLayout(vbox(self._status, self._stack, self.files_bar, gap=6, stretch=1))
         self._ask.hide()
         self._console.input_row.hide()
 
-    def run(self, shown_file: str) -> None:
-        """Run the file that the student is looking at, or else the assignment's program."""
-        self._start(self._run(shown_file), self._run_view)
+    def run(self, project: CodeProject, script: str) -> None:
+        """Run one of a project's programs, and save what it does to the files."""
+        self._start(self._run(project, script), self._run_view)
 
-    def test(self) -> None:
+    def test(self, project: CodeProject) -> None:
         """Run the assignment's visible tests."""
-        self._start(self._test(), self._results)
+        self._start(self._test(project), self._results)
 
     def stop(self) -> None:
         """End the run, if there is one."""
@@ -97,14 +102,18 @@ class ResultsPane(QWidget):
         self.running_changed.emit(False)  # The page takes the focus from the input field before that hides.
         self._console.input_row.hide()
 
-    async def _read(self, shown_file: str) -> None:
+    async def _read(self, script: str) -> None:
         self._files = await self._read_files()
-        is_runnable = shown_file in self._files and is_program(shown_file)
-        self._script = shown_file if is_runnable else choose_script(self._files, self.suite.script)
+        self._script = script if script in self._files else choose_script(self._files, self.suite.script)
 
-    async def _run(self, shown_file: str) -> None:
-        await self._read(shown_file)
-        outcome = await self._console.run(self._files, self._script, self.suite)
+    async def _run(self, project: CodeProject, script: str) -> None:
+        async with self.files_bar.start_run(project).saving() as on_changes:
+            await self._read(script)
+            folders = {f"{name}/": b"" for name in await project.list_empty_folders()}
+            outcome = await self._console.run(
+                folders | dict(self._files), self._script, self.suite, on_changes
+            )
+        self.files_bar.offer_undo()
         self._finish()
         output = self._console.output
         spoken = output.toPlainText().splitlines()[-3:]
@@ -114,12 +123,17 @@ class ResultsPane(QWidget):
             self.line_chosen.emit(name, line)
             # Above its last line, a traceback has only code and a row of carets.
             spoken = [_("Line {number}").format(number=line), *spoken[-1:]]
+        if outcome is RunOutcome.ERROR:
+            spoken += filter(None, [write_meaning(output, self._console.errors)])
+            output.moveCursor(QTextCursor.MoveOperation.End)
         announce(self, f"{self._status.text()} {', '.join(spoken)}")
 
-    async def _test(self) -> None:
-        await self._read("")
+    async def _test(self, project: CodeProject) -> None:
+        async with project.run_lock:  # A run that has just been stopped may still be saving its files.
+            await self._read("")
+            files = await project.for_tests(self._files)
         with ProgramRunner(self.suite, self._status.set_message) as runner:
-            results = await runner.test(self._files)
+            results = await runner.test(files)
         passed = sum(result.passed for result in results)
         self._status.set_message(
             format_pass_count(results), "success" if passed == len(results) else "warning"

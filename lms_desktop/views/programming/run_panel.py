@@ -1,5 +1,6 @@
 """Runs a program with interactive input and turtle graphics."""
 
+from collections.abc import Callable
 from contextlib import suppress
 from itertools import groupby
 
@@ -10,6 +11,7 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.assessment.code_tests import CodeTestSuite
 from lms_desktop.client.programming.running import ProgramRunner
 from lms_desktop.i18n import _
+from lms_desktop.sandbox.file_changes import FileChanges
 from lms_desktop.sandbox.messages import RunEvent, RunOutcome, TurtleDrawing
 from lms_desktop.sandbox.process import ProgramFiles, describe_outcome
 from lms_desktop.views.programming.console import OutputView, TurtleView, use_code_font
@@ -53,11 +55,17 @@ class RunPanel(QWidget):
         self.input.clear()
         self._end.setEnabled(False)
 
-    async def run(self, files: ProgramFiles, script: str, suite: CodeTestSuite) -> RunOutcome:
+    async def run(
+        self,
+        files: ProgramFiles,
+        script: str,
+        suite: CodeTestSuite,
+        on_changes: Callable[[FileChanges], object] | None = None,
+    ) -> RunOutcome:
         """Run a program until it ends. Cancelling the task stops it. Raises like `ProgramRunner.run`."""
         self.output.files = files
         with ProgramRunner(suite, self._status.set_message) as self._runner:
-            outcome = await self._runner.run(files, script, self._on_events)
+            outcome = await self._runner.run(files, script, self._on_events, on_changes=on_changes)
         self.show_end(describe_outcome(outcome), _TONES.get(outcome, "danger"))
         return outcome
 

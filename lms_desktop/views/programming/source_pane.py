@@ -1,8 +1,11 @@
 """The part of the code page that chooses, edits, creates and deletes a project's files."""
 
+from collections.abc import Collection
+
 from PySide6.QtCore import QSignalBlocker, Signal
 from PySide6.QtWidgets import QStackedWidget, QWidget
 
+from lms_desktop.assessment.code_tests import is_program
 from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
 from lms_desktop.client.programming.projects import CodeProject
 from lms_desktop.i18n import _
@@ -25,6 +28,7 @@ class SourcePane(QWidget):
 
     Attributes:
         name: The file that is shown. It need not exist before the student types in it.
+        program: The last program that she chose to see, which Run runs, or "".
     """
 
     edited = Signal()
@@ -34,6 +38,7 @@ class SourcePane(QWidget):
     def __init__(self, page: Page) -> None:
         super().__init__()
         self.name = ""
+        self.program = ""
         self.project: CodeProject
         self._page = page
         self._editors: dict[str, CodeEditor] = {}
@@ -56,9 +61,23 @@ class SourcePane(QWidget):
         """Let the student go on typing."""
         (self.editor or self.chooser).setFocus()
 
-    async def show_file(self, name: str) -> None:
-        """Show a file as it is on disk now, or as the student has just changed it here."""
-        self._show(name, await self._load(name))
+    async def show_file(self, name: str, *, keeps_program: bool = False) -> None:
+        """Show a file as it is on disk now, or as the student has just changed it here.
+
+        Args:
+            keeps_program: The app has chosen the file, for example because an error is in it.
+        """
+        content = await self._load(name)
+        if is_program(name) and not keeps_program:
+            self.program = name
+        self._show(name, content)
+
+    async def follow_run(self, deleted: Collection[str]) -> None:
+        """Show what a run has done to the files. If it has deleted this one, go back to the program."""
+        others = sorted(self.project.names.difference(deleted), key=lambda name: name != self.program)
+        await self.show_file(others[0] if self.name in deleted and others else self.name, keeps_program=True)
+        for name in set(deleted) - {self.name}:
+            self._drop_editor(name)
 
     def reload(self) -> None:
         """Show what other programs have changed."""
@@ -141,7 +160,7 @@ class SourcePane(QWidget):
         if not others:
             raise InvalidInputError(_("You cannot delete your only file."))
         data = await project.delete(name)
-        await self.show_file(others[0])
+        await self.show_file(others[0], keeps_program=name != self.program)
         self._drop_editor(name)
         undo = ToastAction(_("Undo"), lambda: context.run_in_background(project.add_if_missing(name, data)))
         context.messages.info(_("Deleted {name}").format(name=name), action=undo)

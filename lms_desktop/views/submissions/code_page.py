@@ -119,7 +119,8 @@ class CodePage(EditorPage):
         details = await load_assignment_details(self.session, assignment=self._route.key)
         row = details.row
         self.workspace, self._reporter = self.context.workspaces.attend(row)
-        self.source.project = WorkspaceProject(self.workspace)
+        if not self.is_loaded:
+            self.source.project = WorkspaceProject(self.workspace)
         self.results.row = row
         self.results.suite = await load_suite(self.session, course=row.course, assignment=row.assignment)
         if not self.is_loaded:

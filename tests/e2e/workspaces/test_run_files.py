@@ -1,0 +1,173 @@
+"""The files that Run writes follow the student, and never change what tests and autograding find."""
+
+import asyncio
+from pathlib import Path
+from unittest.mock import AsyncMock
+
+import pytest
+
+from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.errors import NodeUnreachableError
+from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.programming.autograding import autograde_student
+from lms_desktop.client.programming.projects import WorkspaceProject
+from lms_desktop.client.programming.running import ProgramRunner
+from lms_desktop.client.programming.suites import prepare_rubric, save_suite
+from lms_desktop.client.submissions.submit import add_previous_files, prepare_submission, submit_files
+from lms_desktop.client.workspaces import storage
+from lms_desktop.client.workspaces.import_export import prepare_workspace_submission
+from lms_desktop.client.workspaces.manager import WorkspaceManager
+from lms_desktop.client.workspaces.workspace import Workspace
+from tests.e2e.lab import Classroom
+from tests.e2e.workspaces.computers import Computers, set_up_computers
+from tests.support.async_tests import async_test
+from tests.support.courses.runs import APPEND, HeadlessEditor
+from tests.support.courses.workspaces import contents, save, write
+
+CHANGE_STARTER = f"{APPEND}print(open('data.txt').read())\nopen('data.txt', 'w').write('used')\n"
+
+
+@pytest.fixture
+def computers(classroom: Classroom, tmp_path: Path) -> Computers:
+    return asyncio.run(set_up_computers(classroom, tmp_path))
+
+
+def edit(workspace: Workspace) -> HeadlessEditor:
+    return HeadlessEditor(WorkspaceProject(workspace))
+
+
+async def list_versions(workspace: Workspace) -> list[dict[str, bytes]]:
+    session = workspace.session
+    for item in await session.pending():
+        await session.wait_for_outcome(item, "")
+    states = [await storage.read_checkpoint(session, version) for version in await workspace.history()]
+    return [
+        {name: await storage.read_file(session, file) for name, file in state.by_name.items()}
+        for state in states
+    ]
+
+
+async def passes_autograding(computers: Computers) -> bool:
+    """Return whether the submitted CHANGE_STARTER prints what it does on its very first run."""
+    staff = computers.room.instructor
+    row = await get_assignment(staff, computers.assignment)
+    suite = CodeTestSuite((CodeTest(CaseKind.OUTPUT, "first run", expected="7\n1 2 3", hidden=True),))
+    await save_suite(staff, suite, row.content, course=row.course, assignment=row.assignment)
+    grading_list = await load_grading_list(staff, assignment=row.assignment)
+    rubric = await prepare_rubric(staff, suite, grading_list)
+    student = next(each for each in grading_list.rows if each.username == "mia")
+    with ProgramRunner(suite, lambda _text: None) as runner:
+        (result,) = (await autograde_student(staff, runner, student, rubric)).results
+    return result.passed
+
+
+@async_test
+async def test_high_scores_follow_the_student_but_tests_and_autograding_start_afresh(
+    computers: Computers,
+) -> None:
+    first = await computers.open("1")
+    await save(first, {".gitignore": "scores.txt"})
+    await edit(first).run(CHANGE_STARTER)
+    await first.sync(wait_s=10)
+    second = await computers.open("2")
+    editor = edit(second)
+    await editor.run()
+    assert (editor.output, editor.message) == ("7 7 \nused\n", "Saved scores.txt.")
+    assert await editor.tested_data() == {".gitignore": b"scores.txt", "data.txt": b"1 2 3"}
+
+    prepared = await prepare_workspace_submission(second)
+    assert "scores.txt" in [entry.file.name for entry in prepared.files]
+    item = await submit_files(second.session, assignment=computers.assignment, prepared=prepared)
+    await second.session.wait_for_outcome(item, "")
+    assert await passes_autograding(computers)
+
+    home = await computers.sign_in("home")
+    paths = write(computers.folder / "uploads", {"notes.txt": "added at home"})
+    prepared = await prepare_submission(home, assignment=computers.assignment, paths=paths)
+    prepared = await add_previous_files(
+        home, version=prepared.previous, prepared=prepared, folder=computers.folder
+    )
+    await home.wait_for_outcome(
+        await submit_files(home, assignment=computers.assignment, prepared=prepared), ""
+    )
+    assert await passes_autograding(computers)
+
+
+@async_test
+async def test_collected_work_is_autograded_afresh_and_a_run_is_no_new_work(computers: Computers) -> None:
+    workspace = await computers.open("1")
+    editor = edit(workspace)
+    await editor.run(CHANGE_STARTER)
+    await workspace.sync(wait_s=10)
+    assert (await computers.collect())["scores.txt"] == "7 "
+    assert await passes_autograding(computers)
+    await editor.run()
+    await workspace.sync(wait_s=10)
+    assert (await computers.preview()).skip_reason == "Already collected"
+
+
+@async_test
+async def test_tests_get_a_file_once_the_student_has_made_it_herself(computers: Computers) -> None:
+    workspace = await computers.open("1")
+    await edit(workspace).run(APPEND)
+    workspace = await computers.open("1")  # after a power cut, before the file was synced
+    editor = edit(workspace)
+    assert "scores.txt" not in await editor.tested_data()
+    await workspace.delete_file("scores.txt")
+    await editor.type("scores.txt", "7 ")
+    assert (await editor.tested_data())["scores.txt"] == b"7 "
+
+
+@async_test
+async def test_what_a_run_overwrites_is_in_the_history_which_further_runs_do_not_flood(
+    computers: Computers,
+) -> None:
+    workspace = await computers.open("1")
+    editor = edit(workspace)
+    await editor.type("data.txt", "typed by hand")
+    await editor.run("import random; open('data.txt', 'w').write(str(random.random()))")
+    versions = await list_versions(workspace)
+    assert versions[0]["data.txt"] == b"typed by hand"
+    await editor.run()
+    assert editor.message == "Saved data.txt."
+    assert await list_versions(workspace) == versions
+
+
+@async_test
+async def test_a_file_is_not_overwritten_if_no_version_can_be_stored(
+    computers: Computers, monkeypatch
+) -> None:
+    workspace = await computers.open("1")
+    editor = edit(workspace)
+    monkeypatch.setattr(storage, "save_checkpoint", AsyncMock(side_effect=NodeUnreachableError("off")))
+    await editor.run("open('data.txt', 'w').write('new')")
+    data = await editor.data()
+    assert data.pop("data.txt") == b"1 2 3"
+    assert list(data.values()) == [b"new"]
+
+
+@async_test
+async def test_typing_during_a_run_is_kept_beside_what_the_program_wrote(computers: Computers) -> None:
+    editor = edit(await computers.open("1"))
+
+    async def type_on() -> None:
+        await editor.type("main.py", "print('next')")
+        await editor.type("data.txt", "typed")
+
+    await editor.run("open('data.txt', 'w').write('written'); input()", type_on)
+    files = await editor.project.read_all()
+    assert (files.pop("main.py"), files.pop("data.txt")) == (b"print('next')", b"typed")
+    assert list(files.values()) == [b"written"]
+    assert "The change to data.txt was not kept. It was edited while" in editor.message
+
+
+@async_test
+async def test_signing_out_during_a_run_syncs_its_files(computers: Computers) -> None:
+    session = await computers.sign_in("1")
+    manager = WorkspaceManager(session, lambda: None)
+    await manager.open(computers.assignment)
+    run = await edit(manager.opened[0]).start(f"{APPEND}input()")
+    run.cancel()
+    await manager.suspend()
+    assert contents(await computers.open("2"))["scores.txt"] == "7 "
