@@ -95,6 +95,7 @@ class StudentMonitor(SubmissionListPage):
         # These are below the tiles, in a row of fixed height, so that selecting a tile moves no tile.
         for_selected = (self._collect, self._reopen, self._set_extra, self._clear)
         footer = hbox(self._hint, *for_selected, stretch=0)
+        self._collect.ensurePolished()  # Its height comes from the style sheet.
         footer.addStrut(self._collect.sizeHint().height())
         add_to_layout(self.column, (details, self._lost, self._offline, footer))
         self.column.setSpacing(6)

@@ -25,7 +25,7 @@ class PageTurner(QWidget):
         self._number = label("", "muted")
         back = icon_button("chevron-left", "live.previous", _("Previous page"), partial(self._turn, -1))
         on = icon_button("chevron-right", "live.next_page", _("Next page"), partial(self._turn, 1))
-        self.setLayout(hbox(self._number, back, on, gap=4))
+        self.setLayout(hbox(back, on, self._number, gap=4))
         self._keys: list[QShortcut] = [
             shortcut(page, keys, partial(self._turn, step)) for keys, step in REMOTE_KEYS.items()
         ]

@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QStackedLayout, QWidget
 
 from lms_desktop.assessment.text import literal_text
 from lms_desktop.client.courses.plan import PlanItem
-from lms_desktop.client.errors import ClientError, InvalidInputError
+from lms_desktop.client.errors import ClientError, InvalidInputError, NodeRequestError, NodeUnreachableError
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.lessons.projected import ProjectedContent, describe_class_progress, load_projected
 from lms_desktop.documents.preview.content import PlainText, RichText
@@ -24,6 +24,7 @@ from lms_desktop.views.widgets.common import ElidedLabel, hbox, label, vbox, wra
 from lms_desktop.views.widgets.tasks import TaskScope
 
 PROGRESS_POLL_MS: Final = 3_000
+RETRY_MS: Final = 5_000
 _LAST_SCREEN: Final = sys.maxsize
 
 
@@ -76,6 +77,8 @@ class ProjectedItem(QWidget):
         self.setLayout(vbox(wrap_layout(self._stack), self._footer, gap=0, stretch=0))
         self._timer = QTimer(self, interval=PROGRESS_POLL_MS)
         self._timer.timeout.connect(self._poll_progress)
+        self._retry = QTimer(self, singleShot=True, interval=RETRY_MS)
+        self._retry.timeout.connect(self._start_load)
 
     @property
     def _pages(self) -> ScreenPages:
@@ -107,10 +110,11 @@ class ProjectedItem(QWidget):
         self._part = None
         self.tasks.cancel()
         self._timer.stop()
+        self._retry.stop()
         self._progress.set_full_text("")
         self._show_title(item.title if item else "")
         if item is not None:
-            self.tasks.start(self._load(item), key="open")
+            self._start_load()
             if item.is_coursework:
                 self._timer.start()
                 self._poll_progress()
@@ -129,7 +133,16 @@ class ProjectedItem(QWidget):
         elif 0 <= self._part + step < len(self._content.parts):
             place = _Place(self._part + step, 0 if step > 0 else _LAST_SCREEN)
             self._part = None
-            self.tasks.start(self._open(self._content, place), key="open")
+            self.tasks.start(self._open(self._content, place), key="open", on_error=self._on_error)
+
+    def _start_load(self) -> None:
+        if self._item is not None:
+            self.tasks.start(self._load(self._item), key="open", on_error=self._on_error)
+
+    def _on_error(self, error: Exception) -> bool:
+        if isinstance(error, NodeRequestError | NodeUnreachableError):  # The file's computer may be off.
+            self._retry.start()
+        return False
 
     async def _load(self, item: PlanItem) -> None:
         self._content = await load_projected(self._session, item)
@@ -172,6 +185,7 @@ class ProjectedItem(QWidget):
         self.text.show_text(text, screen)
 
     def _reach(self, part: int) -> None:
+        self._retry.stop()
         self._part = part
         self._on_page()
 

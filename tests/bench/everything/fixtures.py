@@ -1,9 +1,14 @@
 """Content that only a few steps need, added while they run. It is not timed."""
 
 import asyncio
+import io
 import random
 from pathlib import Path
 from typing import TYPE_CHECKING
+
+from PIL import Image
+from reportlab.lib.utils import ImageReader
+from reportlab.pdfgen.canvas import Canvas
 
 from lms_desktop.assessment.paper.layout import PrintLayout
 from lms_desktop.assessment.prompts import Response
@@ -20,10 +25,12 @@ from lms_desktop.client.report_cards.class_cards import load_card_sheet
 from lms_desktop.client.session import Session
 from lms_desktop.client.signin.signin import sign_in
 from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.gradebook.gradebook import list_gradebook_students
 from tests.bench.school_year.school import SchoolYear, now_ms
 from tests.e2e.lab import submit_file
+from tests.support.courses.course_items import add_material
 from tests.support.paper.paper import print_bubble_test, scan, scanner_pdf, write_copies
 from tests.support.paper.paper_quizzes import ITEMS, publish_test
 from tests.support.paper.piles import add_paper_test
@@ -33,6 +40,7 @@ if TYPE_CHECKING:
     from tests.bench.everything.window import TimedWindow
 
 CLASS_SIZE = 30
+SLIDES = 12
 PROGRAM = "".join(f"def add_{n}(x):\n    return x + {n}\n\n\n" for n in range(50)) + "print(add_1(1))\n"
 
 
@@ -138,3 +146,30 @@ async def release_own_quiz(app: TimedWindow) -> None:
         await QuizScorer(teacher, app.ids["quiz"], students=students).score()
         await release_grades(teacher, preview=await preview_release(teacher, assignment=app.ids["quiz"]))
     teacher.sign_out()
+
+
+async def add_slides(app: TimedWindow) -> None:
+    """Publish `slides`: a PDF with a title, some lines and a photograph on each."""
+    path = app.folder / "slides.pdf"
+    canvas = Canvas(str(path), pagesize=(960, 540))
+    for number in range(SLIDES):
+        photo = io.BytesIO()
+        Image.effect_noise((800, 600), 20 + number).convert("RGB").save(photo, "JPEG")
+        canvas.drawImage(ImageReader(photo), 520, 120, 400, 300)
+        canvas.setFontSize(24)
+        for line in range(8):
+            canvas.drawString(40, 460 - 50 * line, f"Point {line} of slide {number}")
+        canvas.showPage()
+    canvas.save()
+    sent = await add_material(app.session, course=app.ids["course"], content=Material("Slides"), paths=[path])
+    app.ids["slides"] = sent.record_id
+
+
+def open_projector(app: TimedWindow) -> None:
+    """Open the second screen's window, at the size of a full HD projector."""
+    from lms_desktop.views.lessons.projector import ProjectorWindow  # or else an earlier step would import it
+
+    projector = ProjectorWindow(app.window.shell, app.page.context, app.ids["course"])
+    projector.show_on(app.window.screen())
+    projector.showNormal()
+    projector.resize(1920, 1080)

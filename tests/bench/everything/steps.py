@@ -187,6 +187,23 @@ async def _ask_class(app: TimedWindow) -> None:
     )
 
 
+def _show(name: str, key: str, **options: Any) -> Step:
+    async def show(app: TimedWindow) -> None:
+        items = (item for item in app.page.feed.plan.items if item.record == app.ids[key])
+        await api("lessons.teaching").show_item(app.session, app.ids["course"], next(items).plan_id)
+
+    return Step(name, show, quiet_s=0.8, needs="lessons.projected", **options)
+
+
+def _turn(name: str, times: int) -> Step:
+    return Step(name, lambda _app: _find("live.next_page").click(), times=times, needs="lessons.projected")
+
+
+async def _stop_projecting(app: TimedWindow) -> None:
+    _find("projector").close()
+    await api("lessons.teaching").show_item(app.session, app.ids["course"], 0)
+
+
 async def _set_team(app: TimedWindow) -> None:
     await api("grading.partners").update_team(
         app.session, app.page.list.selected_row(), add=app.ids["members"]
@@ -231,6 +248,14 @@ _TEACHER = (
     visit("announcements", "announcements", "course"),
     visit("report_cards", "report_cards", "form"),
     visit("quiz_attempts", "coursework", "open_quiz", prepare=_fixture("start_attempts"), quiet_s=0.8),
+    visit("lesson_empty", "live", "course", prepare=_fixture("add_slides"), needs="lessons.projected"),
+    _show("project_slides", "slides", prepare=_fixture("open_projector")),
+    _turn("turn_slide", 6),
+    _show("project_page", "formulas"),
+    _turn("turn_page", 1),
+    _show("project_assignment", "open"),
+    _show("project_quiz", "open_quiz"),
+    Step("project_stop", _stop_projecting, quiet_s=0.8, needs="lessons.projected"),
     visit("lesson", "live", "course", "open", quiet_s=0.8, needs="lessons"),
     Step("lesson_ask", _ask_class, quiet_s=0.8, needs="lessons"),
     Step("projector", lambda app: app.window.shell.toggle_projector(), quiet_s=0.8, needs="lessons"),

@@ -1,5 +1,7 @@
 """The shown item decides what the projector and the tiles show."""
 
+from unittest.mock import patch
+
 import pytest
 from msgspec.structs import replace
 from PySide6.QtGui import QGuiApplication, QTextDocument
@@ -8,6 +10,8 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.attendance.lesson_end import end_lesson
 from lms_desktop.client.courses.course import add_assignment, edit_material, get_assignment, get_material
+from lms_desktop.client.errors import NodeUnreachableError
+from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.lessons import teaching
 from lms_desktop.client.lessons.questions import choice_question
@@ -104,6 +108,17 @@ def test_slides_are_the_students_copy_and_turning_leads_to_the_next_file(omar, t
     omar.wait_until(lambda: "The end" in projected_text(item))
     omar.press("live.previous")
     omar.wait_until(lambda: item.page_text == "Part 1 of 2  ·  Page 2 of 2")
+
+
+def test_a_file_that_is_out_of_reach_is_projected_once_it_is_back(omar, tmp_path):
+    item = open_projector(omar).lesson.item
+    record = publish(omar, Material("Colours"), write_slides(tmp_path / "colours.pdf"))
+    with patch.object(StoredFiles, "read", side_effect=NodeUnreachableError("The file's computer is off.")):
+        show(omar, record)
+        omar.wait_for_text("The file's computer is off.")
+    assert projected_text(item).strip() == "Colours"
+    item._retry.setInterval(0)
+    omar.wait_until(lambda: projected_colour(item) == COLOURS[0])
 
 
 def test_a_projected_page_follows_an_edit_and_goes_when_it_is_hidden(omar):
@@ -225,12 +240,12 @@ def test_attempts_offers_its_other_actions_for_selected_students_without_moving_
         }
 
     tiles = omar.find("monitor.tiles")
-    place = tiles.geometry().topLeft(), tiles.gridSize()
+    place = tiles.geometry()
     assert offered() == always
     tiles.selectAll()
     omar.settle()
     assert offered() == always | others
-    assert (tiles.geometry().topLeft(), tiles.gridSize()) == place
+    assert tiles.geometry() == place
 
 
 @pytest.mark.usefixtures("qapp")
