@@ -39,6 +39,7 @@ from lms_desktop.views.widgets.common import (
     hbox,
     label,
     relabel,
+    reserve_space,
 )
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.lists import fold_into_menu
@@ -93,10 +94,8 @@ class StudentMonitor(SubmissionListPage):
         self._statuses = ElidedLabel("", "muted")
         details = hbox(self._selected, self._statuses, gap=16, stretch=0)
         # These are below the tiles, in a row of fixed height, so that selecting a tile moves no tile.
-        for_selected = (self._collect, self._reopen, self._set_extra, self._clear)
+        for_selected = (reserve_space(self._collect), self._reopen, self._set_extra, self._clear)
         footer = hbox(self._hint, *for_selected, stretch=0)
-        self._collect.ensurePolished()  # Its height comes from the style sheet.
-        footer.addStrut(self._collect.sizeHint().height())
         add_to_layout(self.column, (details, self._lost, self._offline, footer))
         self.column.setSpacing(6)
         for action in (self._end, self._add, self._start, *for_selected):
