@@ -111,6 +111,7 @@ from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen, S
 from lms_desktop.school.courses.courses import Course, CourseSetStaff
 from lms_desktop.school.courses.key_holders import CourseConfirmKit, list_staff_access
 from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.courses.student_keys import StudentKeyConfirm
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, to_local
@@ -698,7 +699,10 @@ class Story:
 
     async def _teach_a_lesson(self) -> None:
         staff = self.staff
-        await teaching.show_item(staff, self.course, (await load_plan(staff, self.course)).items[-1].plan_id)
+        items = (await load_plan(staff, self.course)).items
+        work = next(item for item in items if item.record and item.kind is ItemKind.ASSIGNMENT)
+        for item in (work, items[-1]):
+            await teaching.show_item(staff, self.course, item.plan_id)
         await teaching.ask(staff, self.course, bank_question(illustrated_question()))
         first = await answer_poll(self.mia, 0)
         await teaching.ask_again(staff, await count_poll(staff, first))
