@@ -8,6 +8,7 @@ import asyncio
 import contextlib
 import hashlib
 from collections.abc import Awaitable, Callable, Sequence
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -19,13 +20,15 @@ from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.web.storage import DeviceStorage
 from lms_desktop.wire import WireError, decode, encode
 
+FETCH_TIMEOUT_S: Final = 4.0
+"""Submit waits this long for the school's text. Until the work is queued, closing the page sends nothing."""
+
 
 class BrowserAnswer:
     """One student's answer to one assignment in this tab, and the `AnswerDevice` of its `autosave`.
 
     Attributes:
         is_loaded: The device's copies have been read at least once.
-        is_started: The student has begun a new version in this tab, even if the box is empty.
         storage_error: Why the newest text is not stored on the device, or None.
     """
 
@@ -36,8 +39,8 @@ class BrowserAnswer:
     ) -> None:
         self.is_locked = False
         self.is_loaded = False
-        self.is_started = False
         self.storage_error: FileWriteError | None = None
+        self._started_with: str | None = None
         self._session = session
         self._storage = storage
         self._owner = owner
@@ -48,6 +51,26 @@ class BrowserAnswer:
         self._pending: tuple[LocalAnswer | None, set[str]] | None = None
         self._writing: asyncio.Task[None] | None = None
         self.autosave = AnswerAutosave(self, assignment)
+
+    @property
+    def is_started(self) -> bool:
+        """Whether the student is writing a new version in this tab, even if the box is empty.
+
+        It ends when the text changes elsewhere, as it does when she submits at school.
+        """
+        return self._started_with == self.autosave.answer.text
+
+    @is_started.setter
+    def is_started(self, value: bool) -> None:
+        self._started_with = self.autosave.answer.text if value else None
+
+    async def fetch(self) -> bool:
+        """Merge in the school's text, and return whether all of it arrived within `FETCH_TIMEOUT_S`."""
+        try:
+            await asyncio.wait_for(self.autosave.load(), FETCH_TIMEOUT_S)
+        except TimeoutError:
+            return False
+        return not self.autosave.warning
 
     async def wait_until_unlocked(self) -> None:
         """A browser has no lock screen."""

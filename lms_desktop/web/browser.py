@@ -42,6 +42,7 @@ from lms_desktop.web.app import App, unexpected_error
 from lms_desktop.web.direction import with_directions
 from lms_desktop.web.elements import Element
 from lms_desktop.web.photos import MAX_PIXELS, ReducedImage
+from lms_desktop.web.storage import storage_error
 from lms_desktop.web.uploads import ChosenFile
 
 _BUILT_IN: Final = {"pair": App.pair, "forget": App.forget}
@@ -106,15 +107,7 @@ class BrowserStorage:
             return await asyncio.shield(request)  # a promise cannot be cancelled
         except JsException as error:
             log.warning("IndexedDB failed: %s", error)
-            if error.name == "TimeoutError":
-                raise FileWriteError(
-                    _("This browser's storage is not responding."),
-                    hint=_("Copy any text that you have just typed. Then quit the browser and reopen it."),
-                ) from error
-            raise FileWriteError(
-                _("This browser cannot store your work."),
-                hint=_("Free up space, allow this site to store data, and try again."),
-            ) from error
+            raise storage_error(error.name) from error
 
 
 class BrowserPhotoEditor:

@@ -5,19 +5,22 @@ record. The original is kept, and the files to send are derived on Submit.
 """
 
 import asyncio
+import contextlib
 import hashlib
+import re
 import tempfile
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from enum import Enum, IntEnum, auto
-from itertools import count
+from itertools import chain, count
 from pathlib import Path, PurePosixPath
 from typing import Annotated, Final, NamedTuple
 
 from msgspec import Meta
 from msgspec.structs import replace
 
-from lms_desktop.client.errors import InvalidFileError, SignInError
-from lms_desktop.client.files.file_names import portable_paths
+from lms_desktop.client.courses.file_requirements import matches_requirements
+from lms_desktop.client.errors import FileWriteError, InvalidFileError, SignInError
+from lms_desktop.client.files.file_names import fold_name, portable_paths
 from lms_desktop.client.files.preflight import (
     CandidateFile,
     CheckedFile,
@@ -29,17 +32,20 @@ from lms_desktop.client.submissions.submit import attachment_names
 from lms_desktop.client.submissions.typed_answers import describe_renaming
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _
+from lms_desktop.school.courses.assignments import RequiredFile
 from lms_desktop.school.limits import MAX_SUBMISSION_BYTES
 from lms_desktop.text.prose import ANSWER_FILE_NAME
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, FileEntry
+from lms_desktop.web.photo_locations import remove_location
 from lms_desktop.web.photos import JPEG, PDF, PhotoEditor, reduced_name, reduced_type
 from lms_desktop.web.storage import DeviceStorage
 from lms_desktop.web.uploads import ChosenFile, UploadQueue, missing_work_error
-from lms_desktop.wire import Count, Record, WireError, decode, encode
+from lms_desktop.wire import Count, Record, Since, WireError, decode, encode
 
 DEFAULT_PDF_NAME: Final = "photos.pdf"
 _EXIF_HEADER: Final = b"Exif\0\0"
+_PAGE_NUMBER: Final = re.compile(r"(\d{2,4})_(.+)")
 
 
 class PhotoFormat(IntEnum):
@@ -56,6 +62,7 @@ class FileSource(Enum):
 
     PICKER = auto()
     CAMERA = auto()
+    """Cameras reuse names, so its name does not say which file it replaces."""
     LAST_VERSION = auto()
     """It has been submitted before, so it is sent again byte for byte unless the student changes it."""
 
@@ -66,8 +73,9 @@ class SelectedFile(Record):
     Attributes:
         problem: Why it cannot be submitted, or "".
         reduced: Its reduced copy, if it is an image that the browser can decode.
-        is_photo: It is a large JPEG or HEIC, or was taken with the page's camera button and has Exif data.
+        is_photo: It has a location, is a large JPEG or HEIC, or is from the camera and has Exif data.
         turns: Quarter turns clockwise.
+        unlocated: The SHA-256 of its copy without a location, if it has one and cannot be decoded.
     """
 
     id: str
@@ -76,10 +84,30 @@ class SelectedFile(Record):
     reduced: FileEntry | None = None
     is_photo: bool = False
     turns: Count = 0
+    unlocated: Annotated[bytes, Since(4)] = b""
+    is_from_camera: Annotated[bool, Since(4)] = False
 
     @property
     def name(self) -> str:
         return self.original.file.name
+
+    @property
+    def entry(self) -> FileEntry:
+        """Its name and content, for comparing it with the last version's files."""
+        return FileEntry(self.name, self.original.file.size, self.original.file.sha256)
+
+
+class DraftBase(Record):
+    """The submitted version from which a draft started.
+
+    Attributes:
+        time: Its `LastVersion.time`, or None if its files have yet to be fetched.
+        answer: The SHA-256 of its typed answer.
+    """
+
+    time: Count | None = None
+    answer: bytes = b""
+    note: str = ""
 
 
 class OutgoingFile(NamedTuple):
@@ -96,6 +124,7 @@ class StoredSelection(Record):
     Attributes:
         pdf_name: The name that the assignment wants if it accepts only PDF, or "".
         upload: Set on Submit. The selection stays until that upload has left, so that it can be edited again.
+        carried: The last version's files, including those that the student has removed or replaced.
     """
 
     assignment: Count
@@ -104,6 +133,27 @@ class StoredSelection(Record):
     format: PhotoFormat
     files: Annotated[tuple[SelectedFile, ...], Meta(max_length=MAX_SUBMISSION_FILES)] = ()
     upload: str = ""
+    carried: Annotated[tuple[FileEntry, ...], Meta(max_length=MAX_SUBMISSION_FILES), Since(4)] = ()
+
+    @property
+    def is_unchanged(self) -> bool:
+        """Whether it would send exactly the last version's files."""
+        sent = {(file.checked.file.name, file.checked.file.sha256) for file in self.outgoing()}
+        return bool(sent) and sent == {(file.name, file.sha256) for file in self.carried}
+
+    def replaces_earlier(self, file: SelectedFile) -> bool:
+        """Return whether a file takes the place of a different one in the last version."""
+        if file.original.is_carried_over:
+            return False
+        name = fold_name(file.name)
+        return file.entry not in self.carried and any(fold_name(each.name) == name for each in self.carried)
+
+    def can_restore(self, required: Sequence[RequiredFile]) -> bool:
+        """Return whether files of the last version could be added."""
+        present = {file.entry for file in self.files}
+        fixed = {fold_name(file.name) for file in self.files if _is_name_required(file.name, required)}
+        missing = [file for file in self.carried if file not in present and fold_name(file.name) not in fixed]
+        return bool(missing) or not self.carried
 
     @property
     def images(self) -> list[SelectedFile]:
@@ -112,7 +162,7 @@ class StoredSelection(Record):
 
     @property
     def other_files(self) -> list[SelectedFile]:
-        """The files that are always sent as they are, by name."""
+        """The files that are never reduced or combined, by name."""
         return sorted((file for file in self.files if not file.reduced), key=lambda file: file.name)
 
     @property
@@ -136,14 +186,23 @@ class StoredSelection(Record):
             images = [_as_file(image, self.format) for image in self.images]
         names = [image.checked.file.name for image in images]
         if names != sorted(names):
+            names = [self._unnumbered(image) for image in images]
             digits = max(2, len(str(len(names))))
             names = [f"{number:0{digits}}_{name}" for number, name in enumerate(names, 1)]
-        others = [_as_file(file, PhotoFormat.ORIGINAL) for file in other_files]
+        others = [_as_file(file, self.format) for file in other_files]
         names = portable_paths([*(file.name for file in other_files), *names])
         return [
             file._replace(checked=_renamed(file.checked, name))
             for file, name in zip([*others, *images], names, strict=True)
         ]
+
+    def _unnumbered(self, image: OutgoingFile) -> str:
+        """Return an image's name without the number that it got in the last version."""
+        name = image.checked.file.name
+        match = _PAGE_NUMBER.fullmatch(name)
+        if match and image.sources[0].original.is_carried_over and int(match[1]) <= len(self.carried):
+            return match[2]
+        return name
 
 
 class SelectionStore:
@@ -165,6 +224,8 @@ class SelectionStore:
         self._photos = photos
         self._on_change = on_change
         self._lock = asyncio.Lock()
+        self.carry_lock = asyncio.Lock()
+        """Held while the last version's files are fetched, so that Submit can wait for them."""
 
     async def load_all(self) -> dict[int, StoredSelection]:
         """Return the unsubmitted selections by assignment, and delete any whose upload has been sent."""
@@ -181,6 +242,22 @@ class SelectionStore:
                 await self._delete_if_sent(assignment)
         return selections
 
+    async def load_changed(self) -> dict[int, StoredSelection]:
+        """Like `load_all`, without the selections that only copy a submitted version."""
+        return {key: each for key, each in (await self.load_all()).items() if not each.is_unchanged}
+
+    async def load_base(self, assignment: int) -> DraftBase | None:
+        """Return the version from which a draft started, or None if it is no resubmission."""
+        raw = await self._storage.read(await self._base_key(assignment)) or b""
+        try:
+            return decode(DraftBase, raw, limit=len(raw))
+        except WireError:
+            return None
+
+    async def save_base(self, assignment: int, base: DraftBase) -> None:
+        with contextlib.suppress(FileWriteError):  # On a full device, she can still edit her text.
+            await self._storage.write({await self._base_key(assignment): encode(base)})
+
     async def add(
         self,
         assignment: int,
@@ -188,24 +265,75 @@ class SelectionStore:
         pdf_name: str,
         file: ChosenFile,
         source: FileSource = FileSource.PICKER,
-    ) -> None:
-        """Add a file to an assignment's selection, replacing any file of the same name.
+        required: Sequence[RequiredFile] = (),
+    ) -> str:
+        """Add a file to an assignment's selection. Return a notice if it replaces another, or "".
 
-        An image gets a numbered name instead of replacing another, because cameras reuse names.
+        It replaces only a file of the last version, or one whose name is `required`. Otherwise it gets a
+        numbered name, because scanners and cameras reuse names.
         """
         async with self._lock:
-            old = await self._load(assignment)
-            default = PhotoFormat.PDF if pdf_name else PhotoFormat.REDUCED
-            selection = old if old and not old.upload else StoredSelection(assignment, title, "", default)
-            name = _choose_name(file, selection.files)
+            selection = await self._open(assignment, title, pdf_name)
+            taken = {fold_name(each.name): each for each in selection.files}
+            name = _choose_name(file, source, taken, required)
             if name is None:
-                return
+                return ""
             added, contents = await self._prepare(ChosenFile(name, file.data), source)
-            files = (*(other for other in selection.files if other.name != name), added)
-            check_count(len(files), MAX_SUBMISSION_FILES)
-            selection = replace(selection, title=title, pdf_name=pdf_name, files=files)
-            check_size(sum(each.checked.file.size for each in selection.outgoing()), MAX_SUBMISSION_BYTES)
-            await self._save(selection, contents)
+            replaced = taken.get(fold_name(name))
+            if replaced is None:
+                await self._save_checked(replace(selection, files=(*selection.files, added)), contents)
+                return ""
+            files = tuple(added if each is replaced else each for each in selection.files)
+            await self._save_checked(replace(selection, files=files), contents)
+            return _("The new {name} replaces the earlier file of that name.").format(name=name)
+
+    async def carry_over(
+        self,
+        assignment: int,
+        title: str,
+        pdf_name: str,
+        files: Sequence[ChosenFile],
+        required: Sequence[RequiredFile],
+        *,
+        restores: bool = False,
+    ) -> None:
+        """Put the last version's files before the chosen ones, in place of those of any earlier version.
+
+        A chosen file of the same name replaces one of them as it would in `add`.
+
+        Args:
+            restores: Also add the files that the student has removed or replaced.
+        """
+        async with self._lock:
+            selection = await self._open(assignment, title, pdf_name)
+            carried = tuple(_describe(file.name, file.data) for file in files)
+            outdated = set(selection.carried) - set(carried)
+            chosen = {
+                fold_name(each.name): each
+                for each in selection.files
+                if not (each.original.is_carried_over and each.entry in outdated)
+            }
+            taken = {*chosen, *(fold_name(file.name) for file in files)}
+            earlier = []
+            contents: dict[str, bytes] = {}
+            for file, entry in zip(files, carried, strict=True):
+                if entry in selection.carried and not restores:
+                    continue
+                if other := chosen.get(fold_name(file.name)):
+                    is_fixed = other.entry.sha256 == entry.sha256 or _is_name_required(file.name, required)
+                    if is_fixed or not (restores or other.is_from_camera):
+                        continue
+                    name = next(each for each in _numbered(other.name) if fold_name(each) not in taken)
+                    taken.add(fold_name(name))
+                    chosen[fold_name(file.name)] = _with_name(other, name)
+                added, stored = await self._prepare(file, FileSource.LAST_VERSION)
+                earlier.append(added)
+                contents |= stored
+            selection = replace(selection, files=(*earlier, *chosen.values()), carried=carried)
+            was_one_pdf = any(file.name == DEFAULT_PDF_NAME for file in earlier)
+            if was_one_pdf and selection.format is PhotoFormat.REDUCED:
+                selection = replace(selection, format=PhotoFormat.PDF)
+            await self._save_checked(selection, contents)
 
     async def remove(self, assignment: int, file_id: str) -> None:
         async with self._lock:
@@ -232,11 +360,20 @@ class SelectionStore:
             await self._save(replace(await self._require(assignment), format=photo_format))
 
     async def discard(self, assignment: int) -> None:
+        """Delete the chosen files, unless they are being sent, and forget from where the draft started."""
         async with self._lock:
-            await self._save(replace(await self._require(assignment), files=()))
+            await self._storage.write({await self._base_key(assignment): None})
+            selection = await self._load(assignment)
+            if selection and not selection.upload:
+                await self._save(replace(selection, files=()))
 
-    async def submit(self, assignment: int, note: str, answer: bytes | None = None) -> str:
-        """Queue the selection with any typed `answer`. Return a notice if that takes a file's name, or ""."""
+    async def submit(
+        self, assignment: int, note: str, answer: bytes | None = None, replaces_ms: int | None = None
+    ) -> str:
+        """Queue the selection with any typed `answer`. Return a notice if that takes a file's name, or "".
+
+        See `StoredUpload` for `replaces_ms`.
+        """
         async with self._lock:
             selection = await self._require(assignment)
             if selection.upload:  # by another tab
@@ -251,7 +388,12 @@ class SelectionStore:
             files.sort(key=lambda file: file.name)
             is_attached = not answer and any(file.name == ANSWER_FILE_NAME for file in files)
             upload = await self._uploads.add(
-                assignment, selection.title, files, note, is_answer_attached=is_attached
+                assignment,
+                selection.title,
+                files,
+                note,
+                is_answer_attached=is_attached,
+                replaces_ms=replaces_ms,
             )
             await self._save(replace(selection, upload=upload))
             return notice
@@ -277,17 +419,24 @@ class SelectionStore:
         selected = await asyncio.to_thread(_check, file, self._folder)
         is_kept = source is FileSource.LAST_VERSION
         selected = replace(selected, original=replace(selected.original, is_carried_over=is_kept))
+        selected = replace(selected, is_from_camera=source is FileSource.CAMERA)
         contents = {f"{selected.id}/original": file.data}
         if file_type(file.name) is not FileType.IMAGE:
             return selected, contents
         media_type = reduced_type(file.name)
         image = await self._photos.reduce(file.data, media_type, 0)
+        unlocated = None if is_kept else remove_location(file.data)
+        if image is None and unlocated and not selected.problem:
+            contents[f"{selected.id}/reduced"] = unlocated
+            return replace(selected, unlocated=hashlib.sha256(unlocated).digest()), contents
         if image is None:
             return selected, contents
         contents[f"{selected.id}/reduced"] = image.data
         contents[f"{selected.id}/thumbnail"] = image.thumbnail
         has_metadata = source is FileSource.CAMERA and _EXIF_HEADER in file.data
-        is_photo = media_type == JPEG and not is_kept and (image.is_smaller or has_metadata)
+        is_photo = bool(unlocated) or (
+            media_type == JPEG and not is_kept and (image.is_smaller or has_metadata)
+        )
         reduced = _describe(reduced_name(file.name), image.data)
         return replace(selected, reduced=reduced, is_photo=is_photo), contents
 
@@ -330,6 +479,9 @@ class SelectionStore:
             if selection and selection.upload and selection.upload not in unsent:
                 await self._save(replace(selection, files=()))
 
+    async def _base_key(self, assignment: int) -> str:
+        return f"{await self._owner()}base/{assignment}"
+
     async def _contents_prefix(self, assignment: int) -> str:
         return f"{await self._owner()}selected/{assignment}/"
 
@@ -346,6 +498,22 @@ class SelectionStore:
             return None if raw is None else decode(StoredSelection, raw, limit=len(raw))
         except WireError:
             return StoredSelection(assignment, "", "", PhotoFormat.REDUCED)
+
+    async def _open(self, assignment: int, title: str, pdf_name: str) -> StoredSelection:
+        """Return the selection to which files are added. It is new if the last has been submitted."""
+        old = await self._load(assignment)
+        if old and not old.upload:
+            return replace(old, title=title, pdf_name=pdf_name)
+        return StoredSelection(
+            assignment, title, pdf_name, PhotoFormat.PDF if pdf_name else PhotoFormat.REDUCED
+        )
+
+    async def _save_checked(self, selection: StoredSelection, contents: dict[str, bytes]) -> None:
+        """Like `_save`, but raise `InvalidInputError` if there are too many files or bytes."""
+        if selection.files:
+            check_count(len(selection.files), MAX_SUBMISSION_FILES)
+            check_size(sum(each.checked.file.size for each in selection.outgoing()), MAX_SUBMISSION_BYTES)
+        await self._save(selection, contents)
 
     async def _require(self, assignment: int) -> StoredSelection:
         if (selection := await self._load(assignment)) is None:
@@ -366,17 +534,40 @@ class SelectionStore:
         self._on_change()
 
 
-def _choose_name(file: ChosenFile, selected: Iterable[SelectedFile]) -> str | None:
-    """Return the name under which to add a file, or None if it is already selected."""
-    (name,) = portable_paths([file.name.replace("/", "_")])
-    hashes = {other.name: other.original.file.sha256 for other in selected}
-    if hashes.get(name) == hashlib.sha256(file.data).digest():
-        return None
-    if name not in hashes or file_type(name) is not FileType.IMAGE:
-        return name
+def _choose_name(
+    file: ChosenFile, source: FileSource, taken: Mapping[str, SelectedFile], required: Sequence[RequiredFile]
+) -> str | None:
+    """Return the name under which to add a file, or None if it is among the files `taken`, by folded name."""
+    (wanted,) = portable_paths([file.name.replace("/", "_")])
+    digest = hashlib.sha256(file.data).digest()
+    names = chain([wanted], _numbered(wanted))
+    name = next(names)
+    while other := taken.get(fold_name(name)):
+        if other.entry.sha256 == digest:
+            return None
+        is_revision = other.original.is_carried_over and source is not FileSource.CAMERA
+        if name == wanted and (is_revision or _is_name_required(name, required)):
+            break
+        name = next(names)
+    return name
+
+
+def _numbered(name: str) -> Iterator[str]:
     path = PurePosixPath(name)
-    numbered = (f"{path.stem}_{number:02}{path.suffix}" for number in count(2))
-    return next(other for other in numbered if other not in hashes)
+    return (f"{path.stem}_{number:02}{path.suffix}" for number in count(2))
+
+
+def _is_name_required(name: str, required: Iterable[RequiredFile]) -> bool:
+    """Return whether a file would stop meeting a requirement if it were numbered."""
+    numbered = next(_numbered(name))
+    return any(
+        matches_requirements([each], name) and not matches_requirements([each], numbered) for each in required
+    )
+
+
+def _with_name(file: SelectedFile, name: str) -> SelectedFile:
+    reduced = file.reduced and replace(file.reduced, name=reduced_name(name))
+    return replace(file, original=_renamed(file.original, name), reduced=reduced)
 
 
 def _check(file: ChosenFile, folder: Path) -> SelectedFile:
@@ -402,6 +593,9 @@ def _renamed(checked: CheckedFile, name: str) -> CheckedFile:
 
 
 def _as_file(file: SelectedFile, photo_format: PhotoFormat) -> OutgoingFile:
+    if file.unlocated and photo_format is not PhotoFormat.ORIGINAL:
+        blanked = replace(file.original, file=replace(file.original.file, sha256=file.unlocated))
+        return OutgoingFile(blanked, PhotoFormat.REDUCED, [file])
     if file.reduced is None or photo_format is PhotoFormat.ORIGINAL or not (file.is_photo or file.turns):
         return OutgoingFile(file.original, PhotoFormat.ORIGINAL, [file])
     entry = replace(file.reduced, sha256=_fingerprint([file])) if file.turns else file.reduced

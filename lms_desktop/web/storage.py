@@ -11,6 +11,7 @@
     OWNER/sending/NAME           the latest attempt to send it (`sending`)
     OWNER/selection/ASSIGNMENT   `selections.StoredSelection`
     OWNER/selected/ASSIGNMENT/.. the originals, reduced copies and thumbnails of its files
+    OWNER/base/ASSIGNMENT        `selections.DraftBase`
     OWNER/upload/ID              `uploads.StoredUpload`
     OWNER/file/ID/INDEX          the contents of its files
     OWNER/file/ID/key            the item key that encrypts them, from the first attempt on
@@ -29,6 +30,9 @@ somebody else's. While she is paired nothing is encrypted, since the key would b
 from collections.abc import Mapping
 from typing import Protocol
 
+from lms_desktop.client.errors import FileWriteError
+from lms_desktop.i18n import _
+
 
 class DeviceStorage(Protocol):
     """A key-value store that other tabs may change at any time. Every method raises `FileWriteError`."""
@@ -40,3 +44,26 @@ class DeviceStorage(Protocol):
 
     async def write(self, changes: Mapping[str, bytes | None]) -> None:
         """Apply the changes atomically and durably. None deletes a key."""
+
+
+def storage_error(name: str) -> FileWriteError:
+    """Explain a `DOMException` of IndexedDB, given its name.
+
+    The advice names what to delete, because a phone's own advice is to clear the browser's data, and with it
+    her unsent work. After a page has been in the background, WebKit can fail every request with an
+    `UnknownError` until it is restarted (https://bugs.webkit.org/show_bug.cgi?id=277615).
+    """
+    match name:
+        case "QuotaExceededError":
+            hint = _(
+                "Copy any text that you have just typed. Then delete some videos or apps, and try again. "
+                "Keep the browser's data, which has your unsent work."
+            )
+        case "SecurityError":
+            hint = _("Copy any text that you have just typed. Then allow this site to store data.")
+        case _:
+            return FileWriteError(
+                _("This browser's storage is not responding."),
+                hint=_("Copy any text that you have just typed. Then quit the browser and reopen it."),
+            )
+    return FileWriteError(_("This browser cannot store your work."), hint=hint)

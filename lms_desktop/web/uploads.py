@@ -39,6 +39,7 @@ from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.client.files.preflight import check_count, check_size
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.receipts import load_arrival_receipt
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.submissions.submit import (
     PendingUpload,
     PreparedSubmission,
@@ -55,6 +56,7 @@ from lms_desktop.protocol.gateway import Refusal
 from lms_desktop.protocol.local import GetCommandResult, ItemState, OutboxItem
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Outcome, outcome_message
+from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.text.prose import ANSWER_FILE_NAME
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, ClientSessionId, Envelope
 from lms_desktop.trust.item_encryption import generate_item_key
@@ -93,7 +95,9 @@ class UploadStage(IntEnum):
 class StoredUpload(Record):
     """An upload without the contents of its files. `queued_ms` is Unix time by the device's clock.
 
-    See `SubmissionContent` for `is_answer_attached`.
+    Attributes:
+        is_answer_attached: See `SubmissionContent`.
+        replaces_ms: The `LastVersion.time` that the student's form showed, or None to replace any version.
     """
 
     assignment: Count
@@ -105,6 +109,7 @@ class StoredUpload(Record):
     stage: UploadStage
     error: str = ""
     is_answer_attached: Annotated[bool, Since(3)] = False
+    replaces_ms: Annotated[Count | None, Since(4)] = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -176,6 +181,7 @@ class UploadQueue:
         note: str = "",
         *,
         is_answer_attached: bool = False,
+        replaces_ms: int | None = None,
     ) -> str:
         """Store work durably, in place of the assignment's earlier unsent work, and return its ID."""
         check_count(len(files), MAX_SUBMISSION_FILES)
@@ -191,6 +197,7 @@ class UploadQueue:
             _now_ms(),
             UploadStage.QUEUED,
             is_answer_attached=is_answer_attached,
+            replaces_ms=replaces_ms,
         )
         owner = await self._owner()
         upload_id = random_bytes(8).hex()
@@ -246,7 +253,9 @@ class UploadQueue:
         upload = await self._require(upload_id)
         if upload.names and upload.stage is UploadStage.FAILED:
             await self._storage.write(await self._stamp(upload_id))
-            await self._update(upload_id, stage=UploadStage.QUEUED, queued_ms=_now_ms(), error="")
+            await self._update(
+                upload_id, stage=UploadStage.QUEUED, queued_ms=_now_ms(), error="", replaces_ms=None
+            )
         self.wake(is_reconnection=True)
 
     async def discard(self, upload_id: str) -> None:
@@ -277,6 +286,10 @@ class UploadQueue:
             for upload_id, upload in uploads.items()
             if upload.stage is not UploadStage.DELIVERED
         ]
+
+    async def list_failures(self) -> dict[int, str]:
+        """Return by assignment why work could not be sent."""
+        return {upload.assignment: upload.error for upload in await self.list() if upload.failed}
 
     def wake(self, *, is_reconnection: bool = False) -> None:
         """Look at the uploads again. After a reconnection, do not wait for their next retry."""
@@ -349,7 +362,7 @@ class UploadQueue:
         reported = f"{await self._owner()}file/{upload_id}/reported"
         if not await self._storage.read(reported):
             is_refused = isinstance(error, NodeRequestError) and error.code == "rejected"
-            is_closed = is_refused and (await get_assignment(session, upload.assignment)).closed
+            is_closed = is_refused and await _has_closed(session, upload.assignment)
             queued_ms = await _queue_time(session, upload)
             await report_unsent_work(session, upload.assignment, queued_ms, is_closed=is_closed)
             with contextlib.suppress(FileWriteError):
@@ -377,6 +390,13 @@ class UploadQueue:
             )
             await self._update(upload_id, stage=UploadStage.FAILED, error=str(error))
             return
+        if item is None and await self._would_replace_unseen(session, upload):
+            error = InvalidInputError(
+                _("You have submitted a version that this device had not seen."),
+                hint=_("Check it in your submission history. Try again only to replace it."),
+            )
+            await self._update(upload_id, stage=UploadStage.FAILED, error=str(error))
+            return
         if item is None:
             await self._update(upload_id, stage=UploadStage.QUEUED)
             with updating(lambda: self._emit("uploads")):
@@ -400,6 +420,16 @@ class UploadQueue:
             queued_at >= queued_ms and command_id.client_session not in not_newer
             for command_id, queued_at in (await list_waiting_versions(session, upload.assignment)).items()
         )
+
+    async def _would_replace_unseen(self, session: Session, upload: StoredUpload) -> bool:
+        """Return whether the current version came from another device, after the form was last updated."""
+        if upload.replaces_ms is None or upload.stage is UploadStage.DELIVERED:
+            return False
+        rows = await session.query(list_submission_versions, upload.assignment, session.person.number, ())
+        arrivals = await self.arrivals(upload.assignment)
+        own = {upload.client_session, *(Envelope.parse(each.envelope).client_session for each in arrivals)}
+        later = [row for row in rows if row.is_current and row.timestamp > upload.replaces_ms]
+        return any(not row.is_collected and row.client_session not in own for row in later)
 
     async def _send(
         self, session: Session, upload_id: str, upload: StoredUpload, delivery: _Delivery
@@ -542,6 +572,15 @@ async def _check_assignment(session: Session, assignment: int) -> None:
             _("This assignment is no longer available."),
             hint=_("Ask your instructor what to do with your work."),
         ) from error
+
+
+async def _has_closed(session: Session, assignment: int) -> bool:
+    """Return whether staff have closed an assignment, or the student's closing date has passed."""
+    try:
+        deadline = (await load_assignment_details(session, assignment=assignment)).deadline
+    except InvalidInputError:  # It is no longer hers.
+        return False
+    return deadline.status.availability.has_closed(deadline.now)
 
 
 def _describe(upload_id: str, upload: StoredUpload, delivery: _Delivery) -> UploadStatus:

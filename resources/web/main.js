@@ -24,6 +24,7 @@ let composing = null; // the field in which an input method is composing a word
 let touchEnded = Promise.resolve();
 let scrollToRestore = null; // until the screen's parts have loaded, it may be too short for that position
 let toastTimer;
+let isLinkUnexplained = true; // the status keeps saying why a pairing link was ignored, but once is enough
 
 const route = () => (location.hash.startsWith("#/") ? location.hash.slice(2) : "");
 const part = (name, args, ...refresh) => h("div", { class: "part", part: { name, args, refresh } });
@@ -246,7 +247,10 @@ function showScreen() {
   }[status.state];
   const [message, args] = [describe(status), { route: route() }];
   byId("announcer").replaceChildren();
-  byId("status").textContent = status.state === "online" ? message : "";
+  if (status.state === "online" && message && isLinkUnexplained) {
+    isLinkUnexplained = false;
+    toast(message, "danger");
+  }
   render(byId("navigation"), !blocked && part("shell.navigation", {}));
   const blockedArgs = status.state === "unpaired" ? { message } : { message, ...args };
   render(byId("screen"), blocked ? part(blocked, blockedArgs) : part("shell.show", args, "changed"));
@@ -387,7 +391,10 @@ document.documentElement.classList.toggle("css-enclosures", !hasNativeEnclosures
 document.querySelector("#splash p").textContent = messages.loading;
 history.scrollRestoration = "manual";
 history.replaceState({ isFirst: true }, "");
-addEventListener("hashchange", showScreen);
+addEventListener("hashchange", ({ newURL }) => {
+  isLinkUnexplained ||= newURL.includes("#pair=");
+  showScreen();
+});
 for (const event of ["changed", "uploads", "files", "tutor", "question", "answer", "resumed"]) {
   subscribe(event, () => refresh(event));
 }

@@ -24,6 +24,10 @@ def camera_photo(colour: str, size: tuple[int, int] = (4000, 3000)) -> bytes:
     return save_image(image, "JPEG", exif=exif, quality=90)
 
 
+def has_position(photo: bytes) -> bool:
+    return bool(Image.open(io.BytesIO(photo)).getexif().get_ifd(ExifTags.IFD.GPSInfo))
+
+
 def save_image(image: Image.Image, file_format: str, **options: object) -> bytes:
     output = io.BytesIO()
     image.save(output, file_format, **options)

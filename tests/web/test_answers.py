@@ -19,12 +19,9 @@ from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.home_access.devices import load_devices, revoke_device
 from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
-from lms_desktop.client.session import Session
-from lms_desktop.client.submissions.answer_autosaves import DIVIDER, AnswerAutosave, TypedAnswer
-from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.client.submissions.answer_autosaves import DIVIDER, TypedAnswer
 from lms_desktop.client.workspaces.collecting import CollectableWork, collect_work, preview_collection
 from lms_desktop.school.courses.assignments import SubmissionType
-from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.trust.receipts import FileReceipt
 from lms_desktop.web.uploads import ChosenFile
 from tests.e2e.lab import Classroom
@@ -37,22 +34,12 @@ from tests.web.chromium import open_phone, see, tap
 from tests.web.phone import paired_phone
 from tests.web.photos import camera_photo, plain_photo
 from tests.web.sample_content import add_essay
+from tests.web.school_work import at_school, read_version
 from tests.web.tab import Tab, go_offline
 
 
 async def add_work(classroom: Classroom) -> int:
     return await add_essay(classroom, kind=SubmissionType.TEXT_AND_FILES)
-
-
-async def at_school(student: Session, work: int, text: str | None = None) -> str:
-    """Open the answer in the app, replace it if `text` is given, and return it."""
-    autosave = AnswerAutosave(student, work)
-    await autosave.load()
-    if text is not None:
-        autosave.edit(text)
-        await autosave.sync(wait_s=10)
-    autosave.stop()
-    return autosave.answer.text
 
 
 async def collectable(classroom: Classroom, work: int) -> CollectableWork:
@@ -67,17 +54,6 @@ async def wait_until_collectable(classroom: Classroom, work: int, text: str) -> 
         return (await collectable(classroom, work)).typed == text.encode()
 
     await eventually(is_there, f"staff can collect {text!r}")
-
-
-async def read_version(student: Session, work: int, number: int) -> tuple[dict[str, bytes], str]:
-    """Wait until the newest version has this number, and return its files and comment."""
-
-    async def find():
-        rows = await student.query(list_submission_versions, work, student.person.number, ())
-        return len(rows) == number and max(rows, key=lambda row: row.number)
-
-    version = await open_own_submission(student, version=await eventually(find, f"version {number}"))
-    return {file.name: await version.read(file) for file in version.files}, version.note
 
 
 @async_test
@@ -281,9 +257,7 @@ async def test_an_attached_file_never_replaces_the_answer_and_collecting_keeps_i
             assert await at_school(phone.student, work) == ""
 
             await at_school(phone.student, work, "Revised")
-            assert "Removed since your last version: answer (2).txt" in await Tab(app).open(
-                f"assignment/{work}"
-            )
+            assert "Kept from your last version: answer (2).txt" in await Tab(app).open(f"assignment/{work}")
         await collect_work(classroom.instructor, await collectable(classroom, work))
         files, _note = await read_version(phone.student, work, 2)
         assert files == {"answer (2).txt": b"Attached", "answer.txt": b"Revised"}

@@ -23,7 +23,7 @@ from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.web.chromium import open_phone, wait_for_status, wait_until_cached
-from tests.web.photos import camera_photo, save_image
+from tests.web.photos import camera_photo, has_position, save_image
 
 COLOURS = {"black": (0, 0, 0), "white": (255, 255, 255), "red": (255, 0, 0), "blue": (0, 0, 255)}
 
@@ -108,7 +108,8 @@ async def test_photos_are_ordered_rotated_and_combined_offline(
     files = {file.name: await stored.read(file) for file in stored.files}
 
     assert files.keys() == {"cut.jpg", "photos.pdf"}
-    assert files["cut.jpg"] == damaged
+    assert files["cut.jpg"][1000:] == damaged[1000:]
+    assert not has_position(files["cut.jpg"])
     pages = view_as_teacher(files["photos.pdf"])
     assert [corners(page) for page in pages] == [["black", "blue"], ["red", "black"], ["white", "white"]]
     assert [page.width < page.height for page in pages] == [True, False, False]

@@ -170,9 +170,7 @@ async def test_chosen_photos_survive_a_closed_tab_and_are_sent_after_an_outage(c
                 await tab.run(next(e.attrs["action"] for e in tab.root.walk() if e.tag == "button"))
             ).download
             assert FileReceipt.parse(receipt[1]).signed.code in tab.root.text
-            assert "Removed since your last version" in await tab.choose(ESSAY)
-            await tab.press("Add the files of your last version")
-            assert "3 files" in tab.root.text
+            assert "3 files" in await tab.choose(ESSAY)
             await tab.press("Unsubmit")
             await tab.open()
             assert "Page 2 is blurred" in await tab.follow("Unsubmitted")
@@ -207,9 +205,7 @@ async def test_work_submitted_at_night_can_be_added_to(lab: Classroom) -> None:
             await tab.wait_for("Resubmit assignment")
             assert "This replaces your last version" in tab.root.text
             await tab.wait_for("Add files")
-            assert "Removed since your last version: page1.txt" in await tab.choose(ESSAY)
-            await tab.press("Add the files of your last version")
-            assert "2 files" in tab.root.text
+            assert "2 files" in await tab.choose(ESSAY)
             assert "Removed since" not in tab.root.text
 
             await tab.open(f"assignment/{typed}")

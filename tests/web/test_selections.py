@@ -1,20 +1,25 @@
 """Choosing files and photos, with the page's Python running natively."""
 
 import io
+from pathlib import Path
 
 import pytest
 from PIL import Image
 
 from lms_desktop.client.courses import extensions
 from lms_desktop.client.courses.file_requirements import parse_requirements
+from lms_desktop.client.errors import FileWriteError
+from lms_desktop.client.home_access.devices import load_devices, revoke_device
 from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.web.screens.selection import required_pdf_name
 from lms_desktop.web.uploads import ChosenFile
-from tests.e2e.lab import Classroom
+from tests.e2e.lab import Classroom, submit_file
 from tests.support.async_tests import async_test
+from tests.support.polling import eventually
 from tests.web.phone import ESSAY, paired_phone
-from tests.web.photos import camera_photo, save_image
+from tests.web.photos import camera_photo, has_position, save_image
 from tests.web.sample_content import add_essay
+from tests.web.school_work import at_school, read_version
 from tests.web.tab import Tab, go_offline
 
 LARGE = (2400, 1800)
@@ -49,7 +54,7 @@ def test_photos_become_a_pdf_by_default_only_if_nothing_else_is_asked_for(requir
 @async_test
 async def test_only_photos_are_changed_and_their_order_is_kept(classroom: Classroom) -> None:
     drawing = ChosenFile("drawing.png", save_image(Image.new("RGB", LARGE, "blue"), "PNG"))
-    small = ChosenFile("small.jpg", camera_photo("red", SMALL))
+    small = ChosenFile("small.jpg", save_image(Image.new("RGB", SMALL, "red"), "JPEG"))
     heic = ChosenFile("page.heic", b"\0\0\0\x18ftypheic")
     async with paired_phone(classroom) as phone, phone.tab() as app:
         tab = Tab(app)
@@ -143,3 +148,83 @@ async def test_an_empty_file_is_pointed_out_even_beside_other_work(classroom: Cl
             await press(tab, f"Remove {name}")
         assert "The file is empty" in await tab.choose(marker)
         assert "Submit" in [each.text for each in tab.root.walk() if each.tag == "button"]
+
+
+@async_test
+async def test_a_photo_that_the_browser_cannot_open_keeps_its_location_only_as_an_original(
+    classroom: Classroom,
+) -> None:
+    photo = camera_photo("red", SMALL)
+    heic = ChosenFile("page.heic", b"\0\0\0\x18ftypheic" + photo)
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        await (tab := Tab(app)).open(f"assignment/{classroom.assignment}")
+        assert "without its location" in await tab.choose(heic)
+        await go_offline(phone, app)
+        await tab.press("Submit", note="")
+        _name, data = (await tab.press(heic.name)).download or ("", b"")
+        assert not has_position(data[-len(photo) :])
+        await tab.press("Cancel and edit")
+        await tab.press("Originals")
+        await tab.press("Submit", note="")
+        phone.is_online = True
+        assert await phone.submitted() == [[heic]]
+
+
+@async_test
+async def test_a_draft_follows_the_last_version_and_keeps_what_she_changed(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    work = classroom.assignment
+    student = classroom.students[0]
+
+    async def submit_at_school(name: str, data: bytes) -> None:
+        (tmp_path / name).write_bytes(data)
+        await submit_file(student, work, tmp_path / name)
+
+    await submit_at_school("old.txt", b"old")
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        await (tab := Tab(app)).open(f"assignment/{work}")
+        await tab.choose(ChosenFile("scan.txt", b"page 2"))
+        assert "Kept from your last version: old.txt" in await tab.refresh("uploads")
+        await press(tab, "Remove old.txt")
+        assert "Removed since your last version: old.txt" in await tab.open(), "it is not added again"
+        await tab.press("Add the files of your last version")
+
+        await submit_at_school("scan.txt", b"page 1")
+        await tab.open()
+        assert "Replaces the file of your last version" in await tab.refresh("uploads")
+        await tab.press("Add the files of your last version")
+        await tab.press("Submit", note="")
+        assert (await read_version(student, work, 3))[0] == {"scan.txt": b"page 1", "scan_02.txt": b"page 2"}
+
+
+@async_test
+async def test_a_full_offline_or_removed_phone_says_what_a_resubmission_lacks_and_keeps_it_private(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    work = await add_essay(classroom, kind=SubmissionType.TEXT_AND_FILES)
+    student = classroom.students[0]
+    (tmp_path / "diary.txt").write_bytes(b"Private")
+    await submit_file(student, work, tmp_path / "diary.txt")
+    await at_school(student, work, "Revised")
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        tab = Tab(app)
+        phone.storage.is_full = True
+        assert "last version are not included. The storage is full" in await tab.open(f"assignment/{work}")
+        with pytest.raises(FileWriteError):
+            await tab.press("Submit", text=tab.answer)
+        phone.storage.is_full = False
+        await go_offline(phone, app)
+        assert "are not included" in (await tab.press("Submit", text=tab.answer)).message
+        await tab.press("Cancel and edit")
+        phone.is_online = True
+        await eventually(lambda: app.status.state == "online")
+        await tab.open()
+        assert "Kept from your last version: diary.txt" in await tab.refresh("uploads")
+
+        (device,) = await load_devices(student, student.person.number)
+        await revoke_device(student, device.public)
+        await eventually(lambda: app.status.state == "unpaired")
+        await app.pair(await phone.link(1))
+        assert "diary" not in await tab.open() + await tab.open("")
+        assert not [key for key, value in phone.storage.items() if b"diary" in value or b"Private" in value]

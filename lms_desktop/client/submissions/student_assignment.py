@@ -124,8 +124,13 @@ class AssignmentDetails:
         return self.row.content.kind.has_scripts and self.grade is not None
 
 
-async def load_assignment_details(session: Session, *, assignment: int) -> AssignmentDetails:
+async def load_assignment_details(
+    session: Session, *, assignment: int, unsent_reasons: Mapping[int, str] | None = None
+) -> AssignmentDetails:
     """Load an assignment with the signed-in student's due date, submissions and grade.
+
+    Args:
+        unsent_reasons: See `load_author_notices`.
 
     Raises:
         InvalidInputError: The assignment does not exist or is only for others, or the student is not
@@ -138,7 +143,7 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
         session.now_ms(),
     )
     notices, statuses, versions = await asyncio.gather(
-        load_author_notices(session),
+        load_author_notices(session, unsent_reasons),
         session.query(get_student_status, assignment, student, override_set.accommodations),
         session.query(list_submission_versions, assignment, student, override_set.accommodations),
     )

@@ -17,14 +17,14 @@ from lms_desktop.wire import decode, encode
 
 def loader(assignment: str) -> Element:
     """Build the invisible part that fetches what the student has typed elsewhere."""
-    return h("div", part("answer.load", "resumed", assignment=assignment), hidden=True)
+    return h("div", part("answer.load", "resumed", "changed", assignment=assignment), hidden=True)
 
 
 async def load(app: App, *, assignment: str) -> None:
     autosave = (await app.answers.open(int(assignment))).autosave
     before = autosave.answer.text
     await autosave.load()
-    if bool(autosave.answer.text) != bool(before):  # This decides which form is shown.
+    if autosave.answer.text != before:  # This decides which form is shown.
         app.emit("uploads")
 
 
@@ -82,11 +82,14 @@ async def edit(app: App, *, assignment: str, submitted: str, text: str, seen: st
     async with app.answers.lock:
         answer = await app.answers.get(int(assignment))
         was_synced = answer.autosave.is_synced
-        answer.is_started = True
+        was_empty = not answer.autosave.answer.text
         answer.autosave.edit(text, int(submitted), seen=parse_version(seen))
         if not answer.is_loaded:
             await answer.autosave.load_local()
-    if was_synced:
+        answer.is_started = True
+    if was_empty:  # The form now has a draft to discard.
+        app.emit("uploads")
+    elif was_synced:
         app.emit("answer")
     await answer.flush()
 

@@ -69,6 +69,7 @@ from lms_desktop.web.elements import (
     storable,
     storable_with_dates,
 )
+from lms_desktop.web.last_version import LastVersion, load_last_version
 from lms_desktop.web.rich_text import render_content
 from lms_desktop.web.screen_cache import showing_work, storable_badges
 from lms_desktop.web.screens import answer, offline
@@ -85,8 +86,9 @@ from lms_desktop.wire import encode
 async def show(app: App, assignment: int, *, is_grade_first: bool = False) -> Element:
     session = await app.session()
     known_arrival = max((arrival.time for arrival in await app.uploads.arrivals(assignment)), default=0)
+    reasons = await app.uploads.list_failures()
     details, rubric, rejected = await asyncio.gather(
-        api.load_assignment_details(session, assignment=assignment),
+        api.load_assignment_details(session, assignment=assignment, unsent_reasons=reasons),
         _load_rubric(session, assignment),
         list_rejected_submissions(session),
     )
@@ -266,6 +268,8 @@ async def _work(app: App, details: api.AssignmentDetails, known_arrival: int) ->
     session = await app.session()
     current = details.current_version
     content: list[Content] = []
+    # page.css shows it while a newer version waits to be sent, which only the form's part knows.
+    earlier = storable(h("p.if-unsent", _("This is your earlier version. The new one has not arrived yet.")))
     if details.pending:
         arrival = await load_arrival_receipt(session, item=details.pending[0])
         note = _(
@@ -275,12 +279,13 @@ async def _work(app: App, details: api.AssignmentDetails, known_arrival: int) ->
             note = _("It arrived after the closing date. It does not count unless staff accept it.")
         waiting = _("The receipt is not available yet.")
         proof = (h("p", note), _arrival(session, arrival)) if arrival else h("p", waiting)
-        content.append(card("", _done_heading(labels.receipt_heading()), proof, id="submitted"))
+        content.append(card("", _done_heading(labels.receipt_heading()), earlier, proof, id="submitted"))
     elif current:
         heading = _done_heading(labels.receipt_heading(is_collected=current.is_collected))
-        content.append(card("", heading, _current_version(details, current), id="submitted"))
+        content.append(card("", heading, earlier, _current_version(details, current), id="submitted"))
     sent = part("assignment.sent_since", "uploads", assignment=details.row.assignment, time=known_arrival)
-    form = storable_with_dates(lambda: _form(details), lambda: _form(details, sent))
+    last = await load_last_version(session, details)
+    form = storable_with_dates(lambda: _form(details, last), lambda: _form(details, last, sent))
     team = await _partners_card(session, details)
     if details.deadline.status.is_shared and details.deadline.accepts_submissions and not details.pending:
         content += [team, disclosure(_(SUBMIT_OWN_WORK), form)]
@@ -371,12 +376,12 @@ def _current_version(details: api.AssignmentDetails, version: SubmissionRow) -> 
     )
 
 
-def _form(details: api.AssignmentDetails, sent: Element | None = None) -> Element:
+def _form(details: api.AssignmentDetails, last: LastVersion, sent: Element | None = None) -> Element:
     assignment = details.row.assignment
     content = details.row.content
     current = details.current_version
     if not details.deadline.accepts_submissions:
-        return part("submission.leftovers", "uploads", assignment=assignment)
+        return part("submission.leftovers", "uploads", assignment=assignment, last=str(last))
     number = current.number if current and not details.pending else None
     hints = [details.deadline.resubmit_text(number)] if current or details.pending else []
     if required := content.required_files:
@@ -394,6 +399,7 @@ def _form(details: api.AssignmentDetails, sent: Element | None = None) -> Elemen
         submitted=details.versions[0].number if details.versions else 0,
         can_reuse=bool(details.versions) and not details.pending,
         rules=encode_rules(content),
+        last=str(last),
     )
     heading = form_heading(is_resubmission=bool(current or details.pending))
     notes = bool(hints) and h("p.muted", " ".join(hints))

@@ -1,5 +1,6 @@
 """What only this device has, and pairing and removing it. All but the Account screen work offline."""
 
+import hashlib
 from typing import Final
 
 from lms_desktop.client.errors import ClientError
@@ -45,10 +46,16 @@ async def list_unsent(app: App) -> Element | None:
         return row(title, detail, link("assignment", assignment), "upload", badge)
 
     uploads = await app.uploads.list()
-    selections = await app.selections.load_all()
+    selections = await app.selections.load_changed()
     waiting = _("Keep this page open until it is sent.")
     entries = [entry(each.title, each.assignment, each.error or waiting) for each in uploads]
-    entries += [entry(each.title, each.assignment, _("Not submitted yet")) for each in selections.values()]
+    for assignment, selection in selections.items():
+        if await app.selections.load_base(assignment) is None:
+            entries.append(entry(selection.title, assignment, _("Not submitted yet")))
+        else:
+            detail = _("Changes to your last version")
+            href = link("assignment", assignment)
+            entries.append(row(selection.title, detail, href, "edit", pill(_("Draft"))))
     listed = {*selections, *(upload.assignment for upload in uploads)}
     return rows(_("Saved on this device"), [*entries, *await _draft_rows(app, listed)])
 
@@ -56,28 +63,38 @@ async def list_unsent(app: App) -> Element | None:
 async def _draft_rows(app: App, listed: set[int]) -> list[Element]:
     """Build an entry for each form with typed text, except those of the `listed` assignments."""
     try:
-        names = list(await app.list_autosaves(""))
+        texts = await app.list_autosaves("")
         answers = await app.answers.load_unsynced()
     except ClientError:  # Nobody is paired.
         return []
     for assignment, text in answers.items():
         delivered = await app.uploads.last_delivered(assignment)
         if text and not (delivered and await app.uploads.typed_answer(delivered) == text.encode()):
-            names.insert(0, f"answer/{assignment}")
+            texts = {f"answer/{assignment}": text} | texts
     entries: dict[str, Element] = {}
-    for name in names:
+    for name, text in texts.items():
         kind, *keys = name.split("/")
         if kind not in _DRAFTS or not keys:
             continue
         label, route = _DRAFTS[kind]
         is_coursework = route == "assignment"
-        if is_coursework and int(keys[0]) in listed:
+        if is_coursework and (int(keys[0]) in listed or await _is_submitted(app, int(keys[0]), kind, text)):
             continue
         href = link(route, keys[0]) if is_coursework else link(route, *keys)
         title = await app.screens.find_title(href) if is_coursework else ""
         detail = _(label) if title else ""
         entries.setdefault(href, row(title or _(label), detail, href, "edit", pill(_("Draft"))))
     return list(entries.values())
+
+
+async def _is_submitted(app: App, assignment: int, kind: str, text: str) -> bool:
+    """Return whether an autosave is only a copy of the last version's answer or comment."""
+    base = await app.selections.load_base(assignment)
+    if base is None:
+        return False
+    if kind == "answer":
+        return hashlib.sha256(text.encode()).digest() == base.answer
+    return kind == "note" and text == base.note
 
 
 def leftovers_part() -> Element:

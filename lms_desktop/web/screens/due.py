@@ -84,7 +84,7 @@ async def show(app: App) -> Element:
     student = session.person.number
     now = now_ms()
     zone = session.zone
-    reasons = {upload.assignment: upload.error for upload in await app.uploads.list() if upload.failed}
+    reasons = await app.uploads.list_failures()
     notices, overrides, received, courses, recent, replies = await asyncio.gather(
         load_author_notices(session, reasons),
         load_overrides(session, CURRENT_COURSES),
@@ -166,6 +166,7 @@ async def show(app: App) -> Element:
         bool(news) and jump_button(count, "news", "corner"),
         storable(part("due.unsent_button", "uploads")),
         bool(notices) and jump_button(format_notice_count(len(notices)), "news", "corner.danger"),
+        h("div.omissions", part("draft.omissions", "changed")),
         h(
             "div.columns",
             # The list of work comes first, so that it stays in place when the live screen replaces the stored
@@ -184,7 +185,7 @@ def format_notice_count(count: int) -> str:
 
 async def unsent_button(app: App) -> Element | None:
     """Point to the list of work that is only on this device. Needs no connection."""
-    count = len(await app.uploads.list()) + len(await app.selections.load_all())
+    count = len(await app.uploads.list()) + len(await app.selections.load_changed())
     text = ngettext("{n} not sent", "{n} not sent", count).format(n=count)
     return jump_button(text, "news", "corner.danger") if count else None
 

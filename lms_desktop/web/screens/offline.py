@@ -64,7 +64,7 @@ async def keep(app: App, *, files: str, progress: Progress) -> Effect:
     if await _missing_sizes(app, files, listing):
         raise FileWriteError(
             _("This browser cannot store these files."),
-            hint=_("Free up space, allow this site to store data, and try again."),
+            hint=_("Delete some videos or apps, and try again. Keep the browser's data."),
         )
     return Effect()
 

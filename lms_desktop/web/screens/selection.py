@@ -48,11 +48,12 @@ from lms_desktop.web.selections import DEFAULT_PDF_NAME, PhotoFormat, SelectedFi
 from lms_desktop.web.uploads import missing_work_error
 from lms_desktop.wire import decode, encode
 
+_REPLACES: Final = N_("Replaces the file of your last version")
 _FORMATS: Final = {
     PhotoFormat.PDF: (N_("One PDF"), N_("Each image is one page, reduced and without its location.")),
     PhotoFormat.REDUCED: (
         N_("Smaller files"),
-        N_("Large photos are reduced and lose their location. Other images change only if you rotate them."),
+        N_("Photos lose their location, and large ones are reduced. Other images change only if rotated."),
     ),
     PhotoFormat.ORIGINAL: (
         N_("Originals"),
@@ -80,7 +81,8 @@ async def list_selection(app: App, selection: StoredSelection) -> Content:
         for position, image in enumerate(selection.images)
     ]
     others = [_file_row(selection, file) for file in selection.other_files]
-    return rows("", [*images, *others]), bool(images) and _format_choice(selection)
+    has_photos = bool(images) or any(file.unlocated for file in selection.files)
+    return rows("", [*images, *others]), has_photos and _format_choice(selection)
 
 
 async def _image_row(app: App, selection: StoredSelection, position: int, sent_as: PhotoFormat) -> Element:
@@ -94,6 +96,7 @@ async def _image_row(app: App, selection: StoredSelection, position: int, sent_a
     detail = joined(
         _("Unchanged, {size}").format(size=size) if is_original else size,
         _("Rotated {degrees}°").format(degrees=90 * turns) if turns else "",
+        _(_REPLACES) if selection.replaces_earlier(image) else "",
     )
     heading = _("Page {number}: {name}").format(number=position + 1, name=image.name)
     label = h("span.label", h("strong", heading), h("span.muted", detail), data_announce=True)
@@ -121,8 +124,13 @@ def _file_row(selection: StoredSelection, file: SelectedFile) -> Element:
         note = _("The images are added after its last page.")
     elif not file.original.file.size:
         note = _(EMPTY_FILE)
+    elif file.unlocated and selection.format is not PhotoFormat.ORIGINAL:
+        note = _(
+            "This browser cannot open this image. It is sent in a file of its own, without its location."
+        )
     elif file_type(file.name) is FileType.IMAGE:
         note = _("This browser cannot open this image. It is sent as it is, in a file of its own.")
+    note = joined(note, _(_REPLACES) if selection.replaces_earlier(file) else "")
     return h(
         "li.row",
         h("span.avatar", icon(file_icon(file.name))),
@@ -188,12 +196,21 @@ def encode_rules(content: Assignment) -> str:
     return encode(structs.replace(content, text="", files=None)).hex()
 
 
+def _decode_rules(rules: str) -> Assignment | None:
+    return decode(Assignment, bytes.fromhex(rules)) if rules else None
+
+
+def required_files(rules: str) -> Sequence[RequiredFile]:
+    """Return the files that an assignment asks for. `rules` is from `encode_rules`, or ""."""
+    content = _decode_rules(rules)
+    return content.required_files if content else ()
+
+
 def list_problems(selection: StoredSelection | None, rules: str, *, has_answer: bool) -> list[str]:
     """Return why the chosen files cannot be submitted. `rules` is from `encode_rules`, or ""."""
     if selection is None:
         return []
-    content = decode(Assignment, bytes.fromhex(rules)) if rules else None
-    return list_refusals(_check_results(selection), content, has_answer=has_answer)
+    return list_refusals(_check_results(selection), _decode_rules(rules), has_answer=has_answer)
 
 
 def _check_results(selection: StoredSelection) -> list[CheckedFile | InvalidFileError]:
@@ -241,8 +258,16 @@ async def _compare(app: App, assignment: int, selection: StoredSelection | None)
         load_assignment_details(session, assignment=assignment),
     )
     if details.pending and (arrival := await load_arrival_receipt(session, item=details.pending[0])):
-        return replace(prepared, previous=None).with_previous_files(arrival.files)
-    return prepared
+        prepared = replace(prepared, previous=None).with_previous_files(arrival.files)
+    # A file that is renumbered, or becomes a page of the PDF, has not been removed.
+    renamed = {
+        source.name
+        for file in (selection.outgoing() if selection else ())
+        for source in file.sources
+        if source.name != file.checked.file.name
+    }
+    others = tuple(file for file in prepared.previous_files if file.name not in renamed)
+    return replace(prepared, previous_files=others)
 
 
 def leftover_card(selection: StoredSelection, *, with_text: bool = False) -> Element:
