@@ -437,7 +437,6 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
     await grading_screens(camera, window)
     await graded_file_screens(camera, window)
     await rubric_screens(camera, school, window)
-    await programming_screens(camera, school, window)
     rows = grading.list.rows.rows
     grading.list.select(next(row.student for row in rows if row.released))
     await wait_for_render(window)
@@ -446,6 +445,7 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
     grading.list.select(next(row.student for row in rows if not row.versions))
     await wait_for_render(window)
     camera.capture("grading-not-submitted", window)
+    await programming_screens(camera, school, window)
     await camera.capture_page("gradebook", window, Route("gradebook", first.course, page.row.content.title))
     for name in ("scheme", "statistics"):
         current_page(window).findChild(QAction, f"gradebook.more.{name}").trigger()

@@ -9,6 +9,7 @@ from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.demo.content.programming import TITLE
 from lms_desktop.demo.school import DemoSchool, due_in_days
 from lms_desktop.views.lessons.tiles import ClassTiles
+from lms_desktop.views.programming.task_view import ASSIGNMENT_DETAILS
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.submissions.workspace_dialogs import WorkspaceFilesDialog, WorkspaceHistoryDialog
@@ -54,7 +55,9 @@ async def workspace_screens(camera: Camera, school: DemoSchool, window: AppWindo
     row = await get_assignment(staff, assignment)
     workspace, _reporter = current_page(student_window).context.workspaces.attend(row)
     await workspace.open()
-    await camera.capture_page("workspace", student_window, Route("assignment", assignment, TITLE))
+    await camera.capture_page(
+        "workspace", student_window, Route("assignment", assignment, TITLE, ASSIGNMENT_DETAILS)
+    )
     page = current_page(student_window)
     await camera.capture_dialog("workspace-files", student_window, WorkspaceFilesDialog(page, workspace))
     history = WorkspaceHistoryDialog(page, workspace, await workspace.history())

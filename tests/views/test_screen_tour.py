@@ -85,8 +85,9 @@ def test_the_pages_of_every_role_open_without_a_quorum(school: DemoSchool, run: 
     assert not inspector.problems, format_problems(inspector)
     need_files = {"attachments", "revision", "returned", "version", "script"}
     need_student_work = {"assignment", "code", "attempt", "quiz_review", "quiz_question", "review_posts"}
+    need_programs = {"code_copy", "new_program"}
     need_terms = {"term_grades", "report_cards", "report_card"}
-    assert set(PAGES) - inspector.visited == need_files | need_student_work | need_terms
+    assert set(PAGES) - inspector.visited == need_files | need_student_work | need_programs | need_terms
 
 
 def test_tiny_window_scrolls_instead_of_clipping(school: DemoSchool, run: Runner) -> None:

@@ -21,6 +21,9 @@ from lms_desktop.school.courses.assignments import RequiredFile
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.trust.receipts import MAX_FILES, FileEntry
 
+PYTHON_FILE = RequiredFile(("*.py",))
+"""What an assignment that asks for a Python program requires at first."""
+
 
 class FileCategory(NamedTuple):
     """A predefined file type that instructors can require.

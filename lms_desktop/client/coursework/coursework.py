@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.drafts import Draft
+from lms_desktop.client.courses.file_requirements import PYTHON_FILE
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.quizzes.bank.quiz_drafts import outline
 from lms_desktop.client.records import LoadedRecord, load_record
@@ -54,6 +55,13 @@ class Coursework:
                 submission_type=SubmissionType.DISCUSSION,
             )
         return cls(course, plan_id, content, kind is ItemKind.QUIZ)
+
+    @classmethod
+    def new_program(cls, session: Session, course: int, plan_id: int, zone: str) -> Self:
+        """Return a blank assignment that asks for a Python program."""
+        blank = cls.new(session, course, plan_id, zone, ItemKind.ASSIGNMENT).content
+        content = replace(blank, submission_type=SubmissionType.FILES, required_files=(PYTHON_FILE,))
+        return cls(course, plan_id, content, False)
 
     @property
     def kind(self) -> ItemKind:

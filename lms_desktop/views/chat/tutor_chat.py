@@ -4,6 +4,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
+from typing import ClassVar
 
 from PySide6.QtCore import QSize, Qt, QTimer
 from PySide6.QtWidgets import QWidget
@@ -78,8 +79,12 @@ class TutorChatPage(Page):
     """A conversation with the tutor.
 
     The route's `key` is the course and its `item` the assignment, if any.
+
+    Attributes:
+        is_narrow: There is no room for a cited page beside the conversation, so it takes its place.
     """
 
+    is_narrow: ClassVar[bool] = False
     reload_on = Changes.TUTOR | Changes.MATERIALS | Changes.ASSIGNMENTS
     shortcut_help = (
         ("Enter", N_("Ask")),
@@ -121,7 +126,7 @@ class TutorChatPage(Page):
                 self._notice,
                 self._footer,
                 gap=4,
-                margins=(20, 12, 12, 6),
+                margins=(0, 8, 0, 0) if self.is_narrow else (20, 12, 12, 6),
                 stretch=1,
             )
         )
@@ -130,7 +135,9 @@ class TutorChatPage(Page):
         left.setLayout(hbox(chat, gap=0))
         left.layout().setAlignment(chat, Qt.AlignmentFlag(0))
         self.cited = CitationPanel("ask", context.session, self.tasks, margins=(0, 12, 16, 12))
-        self._split = CitationSplitter("ask.split", left, cited=self.cited)
+        self._split = CitationSplitter(
+            "ask.split", left, cited=self.cited, collapsible=left if self.is_narrow else None
+        )
         self._split.setStretchFactor(0, 1)
         self.set_content(self._split)
         self._poll_timer = QTimer(self, interval=STATUS_POLL_MS)

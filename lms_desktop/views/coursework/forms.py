@@ -12,7 +12,7 @@ from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses.attachments import StoredAttachments
 from lms_desktop.client.courses.audience import Audience
 from lms_desktop.client.courses.dates import require_ordered_dates
-from lms_desktop.client.courses.file_requirements import format_requirements, requires_code
+from lms_desktop.client.courses.file_requirements import PYTHON_FILE, format_requirements, requires_code
 from lms_desktop.client.coursework.coursework import DEFAULT_POINTS, Coursework
 from lms_desktop.client.coursework.on_paper import format_readable_warning
 from lms_desktop.client.errors import InvalidInputError
@@ -22,7 +22,6 @@ from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import (
     Assignment,
     GradingType,
-    RequiredFile,
     SubmissionType,
     TopicMode,
 )
@@ -277,7 +276,7 @@ class SubmissionForm(QWidget):
         """Require "*.py" while the assignment asks for a program, unless the user typed a requirement."""
         self._is_default = False
         field = self._files.files
-        suggestion = format_requirements([RequiredFile(("*.py",))])
+        suggestion = format_requirements([PYTHON_FILE])
         if field.text().strip() in ("", suggestion):
             field.setText(suggestion if self.asks_for_program else "")
 

@@ -69,7 +69,8 @@ class CourseworkPage(Page):
     Routes:
         coursework: `key` is a course ID and `item` a plan ID, or `key` alone is an assignment ID.
         edit_coursework: The same, but opens the Details tab.
-        new_assignment, new_quiz, new_discussion: `key` is a course ID, and `item` an optional `Placement`.
+        new_assignment, new_program, new_quiz, new_discussion: `key` is a course ID, and `item` an optional
+            `Placement`.
         quiz_question: `key` is a published quiz's ID, and `item` the index of the question to select.
         review_posts: `key` is a published discussion's ID. Lists the posts that await a decision.
     """
@@ -167,6 +168,8 @@ class CourseworkPage(Page):
             return work
         if self.work is not None and (self.work.draft or self.work.quiz_draft):
             return None
+        if route.name == "new_program":
+            return Coursework.new_program(self.session, course, item, self.context.zone)
         if is_new:
             kind = ItemKind[route.name.removeprefix("new_").upper()]
             return Coursework.new(self.session, course, item, self.context.zone, kind)

@@ -5,30 +5,35 @@ from functools import partial
 
 from PySide6.QtWidgets import QMenu
 
-from lms_desktop.assessment.code_tests import CodeTestSuite, is_program
+from lms_desktop.assessment.code_tests import is_program
 from lms_desktop.client.courses.file_requirements import requires_code
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grading_list import GradingList
-from lms_desktop.client.programming.running import read_stored_program
+from lms_desktop.client.programming.copies import StudentSubmission
 from lms_desktop.client.programming.suites import has_suite, load_suite
+from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.i18n import _
+from lms_desktop.views.grading.grading_form import GradingForm
 from lms_desktop.views.programming.autograde_dialog import AutogradeDialog
-from lms_desktop.views.programming.run_dialog import RunDialog
+from lms_desktop.views.programming.copy_route import copy_route
 from lms_desktop.views.programming.suite_editor import edit_suite
-from lms_desktop.views.screen.page import Page
+from lms_desktop.views.screen.page import Page, Route
 from lms_desktop.views.viewer.file_view import FileView
 from lms_desktop.views.widgets.common import button
 from lms_desktop.views.widgets.icons import icon
 
 
 class CodeActions:
-    """Adds Run to the viewer, and the test editor and Autograde to the page's menu, for programs only."""
+    """Adds Run to the viewer, and Autograde and the test editor to the page, for programs only."""
 
     _grading_list: GradingList | None = None
 
-    def __init__(self, page: Page, viewer: FileView, menu: QMenu, save_form: Callable[[], None]) -> None:
+    def __init__(
+        self, page: Page, viewer: FileView, form: GradingForm, menu: QMenu, save_form: Callable[[], None]
+    ) -> None:
         self._page = page
         self._viewer = viewer
+        self._form = form
         self._save_form = save_form
         start = partial(page.tasks.start, key="code")
         self._edit = menu.addAction(
@@ -39,9 +44,8 @@ class CodeActions:
         self._edit.setObjectName("grading.more.tests")
         self._grade = menu.addAction(icon("play"), _("Autograde"), lambda: start(self._autograde()))
         self._grade.setObjectName("grading.more.autograde")
-        self._run_button = button(
-            _("Run"), "grading.run", icon_name="play", on_click=lambda: start(self._run())
-        )
+        self._run_button = button(_("Run"), "grading.run", icon_name="play", on_click=self._run)
+        form.rubric.autograde_requested.connect(lambda: start(self._autograde()))
         viewer.add_tool(self._run_button)
         viewer.file_changed.connect(self._update_actions)
         self._has_suite = False
@@ -63,24 +67,28 @@ class CodeActions:
         if self._grading_list is None:  # the page was closed before it had loaded
             return
         stored = self._viewer.stored_files
-        has_program = stored is not None and any(is_program(file.name) for file in stored.files)
+        has_program = isinstance(stored, DecryptedSubmission) and any(
+            is_program(file.name) for file in stored.files
+        )
         self._run_button.setVisible(has_program)
         asks_for_program = requires_code(self._grading_list.row.content.required_files)
         is_programming = self._has_suite or has_program or asks_for_program
         self._edit.setVisible(is_programming and self._grading_list.course.is_staff)
         self._grade.setVisible(self._has_suite)
 
-    async def _load_suite(self) -> CodeTestSuite:
-        row = self._grading_list.row
-        return await load_suite(self._page.session, course=row.course, assignment=row.assignment)
-
-    async def _run(self) -> None:
-        read = partial(read_stored_program, self._viewer.stored_files)
-        RunDialog(self._page, self._page.messages, read, await self._load_suite()).open()
+    def _run(self) -> None:
+        stored = self._viewer.stored_files
+        student = self._form.row
+        if isinstance(stored, DecryptedSubmission) and student is not None:
+            row = self._grading_list.row
+            # Back returns to this student.
+            self._page.rerouted.emit(Route("grading", row.assignment, row.content.title, student.student))
+            self._page.context.navigate(copy_route(StudentSubmission(stored.version), "run"))
 
     async def _autograde(self) -> None:
         self._save_form()
-        suite = await self._load_suite()
+        row = self._grading_list.row
+        suite = await load_suite(self._page.session, course=row.course, assignment=row.assignment)
         if not suite.has_tests:
             hint = _("An instructor can add them under “Python tests”.")
             raise InvalidInputError(_("This assignment has no tests."), hint=hint)

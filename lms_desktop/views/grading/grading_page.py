@@ -300,7 +300,7 @@ class GradingPage(Page):
             lambda: self._grading_list.rows if self._grading_list else (),
         )
         self._rubric_actions = RubricActions(self, self.form, self.menu.button.menu())
-        self._code_actions = CodeActions(self, self.file, self.menu.button.menu(), self._save_form)
+        self._code_actions = CodeActions(self, self.file, self.form, self.menu.button.menu(), self._save_form)
         self.form.rubric.scope_changed.connect(self.refresh)
         self.form.resubmit_button.clicked.connect(self._toggle_resubmission)
         self.form.edited.connect(self._on_edit)

@@ -22,11 +22,13 @@ from lms_desktop.assessment.rubrics import (
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.rubrics.rubric_labels import format_criterion_score, format_item_points
+from lms_desktop.client.programming.suites import CRITERION_IDS
 from lms_desktop.i18n import _
 from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.widgets.common import (
     Banner,
     RowButton,
+    button,
     clear_layout,
     hbox,
     label,
@@ -61,6 +63,7 @@ class _CriterionSection(QWidget):
     """A criterion's heading and items. Emits `selected(RubricSelection or None)`."""
 
     selected = Signal(object)
+    autograde_requested = Signal()
 
     def __init__(self, criterion: Criterion, position: int) -> None:
         super().__init__()
@@ -94,8 +97,13 @@ class _CriterionSection(QWidget):
         self._points.setPlaceholderText(_("Points"))
         self._points.textEdited.connect(self._on_points)
         set_visible(self._points, criterion.kind is CriterionKind.POINTS)
+        self._autograde = button(
+            _("Autograde"), f"{name}.autograde", icon_name="play", on_click=self.autograde_requested.emit
+        )
+        self._autograde.hide()
+        points = hbox(self._points, self._autograde, stretch=0)
         self.setLayout(
-            vbox(self.heading, self._notice, *self._buttons.values(), self._points, self._comment, gap=2)
+            vbox(self.heading, self._notice, *self._buttons.values(), points, self._comment, gap=2)
         )
 
     def set_current(self, is_current: bool) -> None:
@@ -139,6 +147,7 @@ class _CriterionSection(QWidget):
             self._points.setText("" if score is None else format_points(score))
         self._selection = selection
         self._score.setText(format_criterion_score(criterion, score))
+        self._autograde.setVisible(score is None and criterion.id in CRITERION_IDS.values())
         self.heading.setAccessibleDescription(self._score.text())
         chosen = selection.chosen_items(criterion) if selection else []
         for number, item_button in self._buttons.items():
@@ -166,6 +175,7 @@ class RubricPanel(QWidget):
 
     scored = Signal(object)
     scope_changed = Signal()
+    autograde_requested = Signal()
 
     def __init__(self, grader: int) -> None:
         super().__init__()
@@ -197,6 +207,7 @@ class RubricPanel(QWidget):
         for index, section in enumerate(self._sections):
             section.heading.clicked.connect(lambda _checked=False, index=index: self._choose(index))
             section.selected.connect(partial(self._on_selected, index))
+            section.autograde_requested.connect(self.autograde_requested)
             self._criteria.addWidget(section)
         self._single.setVisible(len(criteria) > 1)
         self.setVisible(rubric is not None)

@@ -47,6 +47,8 @@ PAGE_TOPICS = {
     "coursework": "guides/instructor.md#track-submissions-and-change-deadlines",
     "coursework.submissions": "guides/instructor.md#track-submissions-and-change-deadlines",
     "coursework.rubric": "guides/instructor.md#grade-with-a-rubric",
+    "code_copy": "guides/autograding.md#try-and-project-programs",
+    "new_program": "guides/autograding.md#write-tests",
     "live": "guides/running-a-class.md#teach-a-lesson",
     "grading": "guides/instructor.md#grade-submissions",
     "staff_questions": "guides/instructor.md#answer-questions",

@@ -24,6 +24,7 @@ from lms_desktop.client.lessons.class_state import (
 from lms_desktop.client.lessons.projected import can_project
 from lms_desktop.client.lessons.questions import PollQuestion
 from lms_desktop.client.lessons.steps import LessonStep
+from lms_desktop.client.programming.copies import BlankProgram
 from lms_desktop.client.workspaces.presence import HelpRequest, lower_hand
 from lms_desktop.i18n import N_, _, pgettext
 from lms_desktop.protocol.local import OutboxItem
@@ -45,6 +46,7 @@ from lms_desktop.views.lessons.saved_work import SavedWorkDialog
 from lms_desktop.views.lessons.show_menu import fill_show_menu
 from lms_desktop.views.lessons.student_tile import StudentTile
 from lms_desktop.views.lessons.tiles import ClassTiles
+from lms_desktop.views.programming.copy_route import copy_route
 from lms_desktop.views.quizzes.monitor.dialogs import send
 from lms_desktop.views.quizzes.monitor.students import format_duration
 from lms_desktop.views.screen.group_filter import GroupFilter
@@ -378,7 +380,6 @@ class LiveLessonPage(Page):
         self._attendance.setVisible(self._course.is_staff and is_private)
         self._history.setVisible(self._course.is_staff and self.session.supports(LessonPoll) and is_private)
         work = self._progress.work
-        self._more.setVisible(bool(self._followable) and is_private)
         self._collect.setVisible(work is not None and work.row.quiz is None)
         self._grade.setVisible(
             work is not None and not (work.row.quiz and work.row.quiz.practice) and is_private
@@ -440,6 +441,10 @@ class LiveLessonPage(Page):
             self.messages.info(_("The projector shows only items that are open to the whole class."))
 
     def _fill_more(self, menu: QMenu) -> None:
+        editor = partial(self.context.navigate, copy_route(BlankProgram(self._course_id)))
+        menu.addAction(icon("code"), _("Python editor"), editor).setObjectName("live.editor")
+        if self._is_projecting or not self._followable:
+            return
         quiz = self._progress.quiz
         if quiz is not None:
             self._add_quiz_actions(menu, quiz.results)

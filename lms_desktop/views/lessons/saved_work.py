@@ -2,10 +2,13 @@
 
 from collections.abc import Callable, Mapping
 
+from lms_desktop.assessment.code_tests import is_program
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow
+from lms_desktop.client.programming.copies import UnsubmittedWork
 from lms_desktop.client.workspaces.collecting import CollectableWork, preview_collection, read_collectable
 from lms_desktop.i18n import _
+from lms_desktop.views.programming.copy_route import copy_route
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.viewer.file_view import FileView
 from lms_desktop.views.widgets.common import button, hbox, label
@@ -46,6 +49,11 @@ class SavedWorkDialog(Dialog):
             control = button(text, f"saved_work.{name}", on_click=self.accept)
             control.clicked.connect(lambda _checked=False, action=action: action())
             self.footer.insertWidget(position, control)
+        route = copy_route(UnsubmittedWork(work.row.assignment, row.student), "run")
+        self._run = button(_("&Run"), "saved_work.run", icon_name="play", on_click=self.accept)
+        self._run.clicked.connect(lambda: page.context.navigate(route))
+        self.view.add_tool(self._run)
+        self._run.hide()
         self.finished.connect(lambda _result: self.view.close_file())
         self.tasks.start(self._load(work, row), on_error=self.show_error)
 
@@ -65,6 +73,7 @@ class SavedWorkDialog(Dialog):
         self._files.replace_items([(file.entry.name, saved.files.index(file)) for file in files])
         self._files.setCurrentIndex(0)
         self._files.show()
+        self._run.setVisible(any(is_program(file.entry.name) for file in files))
         await self._show_file()
 
     async def _show_file(self) -> None:

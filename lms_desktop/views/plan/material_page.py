@@ -1,6 +1,6 @@
 """Reading a page, file or link of a course, with links to the previous and next item."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from PySide6.QtCore import QUrl
 from PySide6.QtGui import QResizeEvent
@@ -10,18 +10,19 @@ from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.versions import get_stored_files
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.recordings import recording_of
-from lms_desktop.documents.preview.content import RichText
+from lms_desktop.client.programming.copies import PageExamples
 from lms_desktop.documents.preview.sanitizer import render_content
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.materials import MaterialRow
 from lms_desktop.views.plan.actions import PlanActions
+from lms_desktop.views.programming.copy_route import copy_route
+from lms_desktop.views.programming.examples import ExamplesView
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.screen.plan_steps import STEP_SHORTCUTS, PlanSteps
 from lms_desktop.views.viewer.external_links import describe_link, open_in_browser
 from lms_desktop.views.viewer.file_actions import FetchBytes
 from lms_desktop.views.viewer.file_pages import FilesPage
 from lms_desktop.views.viewer.find_bar import TextFindBar
-from lms_desktop.views.viewer.rich_text_view import RichTextView
 from lms_desktop.views.widgets.common import (
     ElidedLabel,
     EmptyState,
@@ -36,11 +37,11 @@ from lms_desktop.views.widgets.layouts import MAX_TEXT_WIDTH
 DESCRIPTION_HEIGHT = 110  # pixels above a file; a longer description scrolls
 
 
-class ArticleView(RichTextView):
+class ArticleView(ExamplesView):
     """A page's text, centred at a readable line length."""
 
-    def __init__(self) -> None:
-        super().__init__("page", RichText(()))
+    def __init__(self, on_try: Callable[[str], object]) -> None:
+        super().__init__("page", on_try)
         self.setProperty("kind", "article")
 
     def resizeEvent(self, event: QResizeEvent) -> None:
@@ -68,7 +69,7 @@ class MaterialPage(FilesPage):
             icon_name="edit",
             on_click=lambda: self.tasks.start(self._open_form(), key="edit"),
         )
-        self.article = ArticleView()
+        self.article = ArticleView(self._try_example)
         find = TextFindBar("page", self.article)
         self._page_tools = wrap_layout(
             hbox(
@@ -149,6 +150,9 @@ class MaterialPage(FilesPage):
         else:
             self._page_file = stored.files[0].name, lambda: stored.read(stored.files[0])
             self.article.setFocus()
+
+    def _try_example(self, name: str) -> None:
+        self.context.navigate(copy_route(PageExamples(self.route.key, self._revision), file=name))
 
     async def _open_form(self) -> None:
         plan = await load_plan(self.session, self.course_id or 0)

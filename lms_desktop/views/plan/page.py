@@ -355,11 +355,11 @@ class PlanPage(Page):
         """Unlike `_add`, leave the focus to the checklist's next step."""
         self._actions.add(kind, self.plan.default_placement(now_ms()))
 
-    def _add(self, kind: ItemKind, place: Placement) -> None:
+    def _add(self, kind: ItemKind, place: Placement, *, is_program: bool = False) -> None:
         if place.is_at_end and kind is not ItemKind.SECTION:
             place = self.plan.default_placement(now_ms())
         self._state.focus = place.plan_id
-        self._actions.add(kind, place)
+        self._actions.add(kind, place, is_program=is_program)
 
     def _publish(self, items: Sequence[PlanItem], owner: PlanItem | None = None) -> None:
         key = f"publish/{items[0].plan_id}"
@@ -417,6 +417,9 @@ class PlanPage(Page):
             if kind is ItemKind.SUBHEADING:
                 menu.addSeparator()
             menu.addAction(icon(icon_name), _(name), partial(self._add, kind, place))
+            if kind is ItemKind.ASSIGNMENT:
+                add_program = partial(self._add, kind, place, is_program=True)
+                menu.addAction(icon("code"), _("Python program"), add_program)
 
     def _fill_item_menu(self, plan_id: int, menu: QMenu) -> None:
         item = self._item(plan_id)

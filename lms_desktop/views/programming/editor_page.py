@@ -7,12 +7,14 @@ from PySide6.QtWidgets import QTabWidget, QWidget
 
 from lms_desktop.assessment.code_tests import is_program
 from lms_desktop.client.programming.running import check_program, choose_script
+from lms_desktop.client.programming.tutor import ProgramQuestion
 from lms_desktop.i18n import N_, _
 from lms_desktop.sandbox.process import ProgramFiles
+from lms_desktop.school.changes import ChangeSet
 from lms_desktop.views.programming.code_editor import LEAVING_HINT
 from lms_desktop.views.programming.results_pane import ResultsPane
 from lms_desktop.views.programming.source_pane import SourcePane
-from lms_desktop.views.screen.page import Page, PageContext
+from lms_desktop.views.screen.page import Page, PageContext, Route, import_page
 from lms_desktop.views.widgets.common import (
     ElidedLabel,
     MenuEntry,
@@ -40,6 +42,7 @@ class EditorPage(Page):
     Attributes:
         side: The column beside the code. It has tabs only while it holds several things.
         saving: Says whether the files are kept.
+        tutor: The conversation in `side`, once the student has asked something.
     """
 
     needs_full_width = True
@@ -64,6 +67,9 @@ class EditorPage(Page):
         self.source.shown.connect(self._name_program)
         self.results.running_changed.connect(self._on_running_changed)
         self.side = named(QTabWidget(tabBarAutoHide=True, documentMode=True), "code.side", _("Side panel"))
+        self.tutor: Page | None = None
+        self._tutor_topic: tuple[int, int | None] = (0, None)
+        self.results.tutor_asked.connect(self._ask_tutor)
         self.saving = label("", "small")
         self._position = label("", "small")
         self._run = button(
@@ -113,6 +119,34 @@ class EditorPage(Page):
         )
         content = wrap_layout(vbox(self._columns, margins=(20, 10, 16, 10)))
         self.set_content(ContentWithNotices(content, *notices))
+
+    def offer_tutor(self, course_id: int, assignment_id: int | None) -> None:
+        """Offer Ask the tutor after an error or a failed test, under the rules of this assignment."""
+        self._tutor_topic = course_id, assignment_id
+        self.results.can_ask = True
+
+    def _ask_tutor(self, question: ProgramQuestion) -> None:
+        earlier = self.tutor
+        if earlier is not None:  # The conversation outlives its page.
+            earlier.close_page()
+            self.remove_beside(earlier)
+            earlier.deleteLater()
+        course_id, assignment_id = self._tutor_topic
+        route = Route("ask", course_id, item=(assignment_id, question))
+        self.tutor = import_page("chat.side_chat", "SideChatPage")(self.context, route)
+        self.show_beside(self.tutor, _("Tutor"))
+        self.tutor.refresh()
+
+    def on_changes(self, changes: ChangeSet) -> None:
+        super().on_changes(changes)
+        if self.tutor is not None:
+            self.tutor.on_changes(changes)
+
+    def close_page(self) -> None:
+        """Stop the program, and close the conversation."""
+        if self.tutor is not None:
+            self.tutor.close_page()
+        super().close_page()
 
     def show_beside(self, widget: QWidget, title: str) -> None:
         """Bring a widget to the front of the side column, in a tab of its own, and give it room."""

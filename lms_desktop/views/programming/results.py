@@ -4,20 +4,16 @@ from collections.abc import Sequence
 from difflib import SequenceMatcher
 
 from PySide6.QtGui import QTextCursor
-from PySide6.QtWidgets import QProgressBar, QSizePolicy, QWidget
+from PySide6.QtWidgets import QSizePolicy, QWidget
 
-from lms_desktop.assessment.code_tests import CaseKind, CodeTestSuite
+from lms_desktop.assessment.code_tests import CaseKind
 from lms_desktop.assessment.output_comparison import normalize_output
-from lms_desktop.client.programming.autograding import format_pass_count
-from lms_desktop.client.programming.running import ProgramRunner
 from lms_desktop.i18n import N_, _
 from lms_desktop.sandbox.autograder import CaseResult, CaseStatus
 from lms_desktop.text.tracebacks import find_traceback
 from lms_desktop.views.programming.console import OutputView
-from lms_desktop.views.programming.run_dialog import ProgramReader
-from lms_desktop.views.widgets.common import Banner, hbox, named, relabel, vbox, wrap_layout
-from lms_desktop.views.widgets.dialogs import Dialog, form_field
-from lms_desktop.views.widgets.notifications import Notifier
+from lms_desktop.views.widgets.common import hbox, vbox, wrap_layout
+from lms_desktop.views.widgets.dialogs import form_field
 from lms_desktop.views.widgets.tables import Column, Table
 
 _LABELS = {
@@ -141,46 +137,3 @@ class CaseResultsView(QWidget):
                 view.write(
                     "".join(f"{mark} {line[:_MAX_LINE_CHARS]}\n" for line in lines), background=background
                 )
-
-
-class RunTestsDialog(Dialog):
-    """Runs a test suite on one program as soon as it opens."""
-
-    def __init__(
-        self, parent: QWidget, messages: Notifier, read: ProgramReader, suite: CodeTestSuite
-    ) -> None:
-        super().__init__(parent, "tests", _("Test results"), _("&Run again"), messages, width=1100)
-        self._read = read
-        self._suite = suite
-        self._status = Banner()
-        self._progress = named(QProgressBar(maximum=0, textVisible=False), "tests.progress", _("Progress"))
-        self.results = CaseResultsView("tests")
-        self.add(self._status, self.results)
-        self.add_status(self._progress)
-        self.body.setStretchFactor(self.results, 1)
-        self.setMinimumHeight(min(560, self._available_size().height()))
-        relabel(self.cancel_button, _("Close"))
-        self.submit()
-
-    def submit(self) -> None:
-        """Run the tests again."""
-        self.error_banner.set_message("")
-        self._status.set_message(_("Running ..."))
-        self._progress.show()
-        self.results.set_results(())
-        self.tasks.start(self._test(), key="run", on_error=self._on_error)
-
-    async def _test(self) -> None:
-        with ProgramRunner(self._suite, self._status.set_message) as runner:
-            results = await runner.test(await self._read())
-        passed = sum(result.passed for result in results)
-        self._progress.hide()
-        self._status.set_message(
-            format_pass_count(results), "success" if passed == len(results) else "warning"
-        )
-        self.results.set_results(results)
-
-    def _on_error(self, error: Exception) -> bool:
-        self._progress.hide()
-        self._status.set_message("")
-        return self.show_error(error)

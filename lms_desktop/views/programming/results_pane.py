@@ -11,46 +11,49 @@ from lms_desktop.assessment.code_tests import CodeTestSuite
 from lms_desktop.client.programming.autograding import format_pass_count
 from lms_desktop.client.programming.projects import CodeProject
 from lms_desktop.client.programming.running import ProgramRunner, choose_script
-from lms_desktop.client.programming.tutor import prepare_error_question, prepare_question
-from lms_desktop.i18n import _
+from lms_desktop.client.programming.tutor import question_about_error, question_about_test
+from lms_desktop.i18n import N_, _
 from lms_desktop.sandbox.messages import RunOutcome
 from lms_desktop.sandbox.process import ProgramFiles
-from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.views.programming.results import CaseResultsView, write_meaning
 from lms_desktop.views.programming.run_files_bar import RunFilesBar
 from lms_desktop.views.programming.run_panel import RunPanel
-from lms_desktop.views.screen.page import Page, Route
+from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import Banner, button, hbox, vbox
 from lms_desktop.views.widgets.notifications import describe_error
 from lms_desktop.views.widgets.screen_reader import announce
 
+_FIRST_STATUS = N_("Choose Run to see what your program does.")
+
 
 class ResultsPane(QWidget):
-    """Runs the program that `read_files` returns, one run at a time. The page sets `suite` and `row`.
+    """Runs the program that `read_files` returns, one run at a time. The page sets `suite` and `can_ask`.
 
-    Emits `line_chosen(file, line)` for an error's place, `tested(passed, total)`, and `running_changed`.
+    Emits `line_chosen(file, line)` for an error's place, `tested(passed, total)`, `running_changed`, and
+    `tutor_asked(ProgramQuestion)`.
     """
 
     line_chosen = Signal(str, int)
     tested = Signal(int, int)
     running_changed = Signal(bool)
+    tutor_asked = Signal(object)
 
     def __init__(self, page: Page, read_files: Callable[[], Awaitable[ProgramFiles]]) -> None:
         super().__init__()
         self.suite = CodeTestSuite()
-        self.row: AssignmentRow
+        self.can_ask = False
         self._page = page
         self._read_files = read_files
         self._files: ProgramFiles = {}
         self._script = ""
         self._ask = button(
-            _("&Ask the tutor"),
+            _("As&k the tutor"),
             "code.ask",
             kind="link",
             icon_name="tutor",
-            on_click=lambda: page.tasks.start(self._ask_tutor(), key="ask"),
+            on_click=self._ask_tutor,
         )
-        self._status = Banner(_("Choose Run to see what your program does."), "accent", self._ask)
+        self._status = Banner(_(_FIRST_STATUS), "accent", self._ask)
         self._status.layout().setContentsMargins(10, 2, 10, 2)
         self._status.setMinimumHeight(self._ask.sizeHint().height() + 8)
         self._console = RunPanel(self._status)
@@ -63,7 +66,7 @@ class ResultsPane(QWidget):
         self._results = CaseResultsView("tests", is_compact=True)
         self._results.details.line_chosen.connect(self.line_chosen)
         self._results.table.row_selected.connect(
-            lambda row: self._ask.setVisible(bool(row and not row.passed))
+            lambda row: self._ask.setVisible(self.can_ask and bool(row and not row.passed))
         )
         self._stack = QStackedWidget()
         self._stack.addWidget(self._run_view)
@@ -88,6 +91,14 @@ class ResultsPane(QWidget):
             self._page.tasks.cancel_key("run")
             self._console.show_end(_("You stopped the program."), "warning")
             self._finish()
+
+    def forget_tests(self) -> None:
+        """Stop the tests and remove their results, which may include hidden ones. A program goes on."""
+        if self._stack.currentWidget() is self._results:
+            self.stop()
+            self._results.set_results(())
+            self._stack.setCurrentWidget(self._run_view)
+            self._status.set_message(_(_FIRST_STATUS))
 
     def _start(self, work: Coroutine[Any, Any, None], view: QWidget) -> None:
         self._console.clear()
@@ -117,7 +128,7 @@ class ResultsPane(QWidget):
         self._finish()
         output = self._console.output
         spoken = output.toPlainText().splitlines()[-3:]
-        self._ask.setVisible(outcome is RunOutcome.ERROR)
+        self._ask.setVisible(self.can_ask and outcome is RunOutcome.ERROR)
         if outcome is not RunOutcome.OK and output.frames:
             name, line = output.frames[-1]
             self.line_chosen.emit(name, line)
@@ -151,16 +162,10 @@ class ResultsPane(QWidget):
         self._finish()
         return not message.details
 
-    async def _ask_tutor(self) -> None:
-        session = self._page.session
-        row = self.row
+    def _ask_tutor(self) -> None:
         if self._stack.currentWidget() is self._run_view:
             frames = self._console.output.frames
             source = self._files[frames[-1][0] if frames else self._script]
-            await prepare_error_question(
-                session, self._console.errors, source, course=row.course, assignment=row.assignment
-            )
+            self.tutor_asked.emit(question_about_error(self._console.errors, source))
         elif (result := self._results.table.selected_row()) is not None:
-            source = self._files[self._script]
-            await prepare_question(session, result, source, course=row.course, assignment=row.assignment)
-        self._page.context.navigate(Route("ask", row.course, row.content.title, row.assignment))
+            self.tutor_asked.emit(question_about_test(result, self._files[self._script]))

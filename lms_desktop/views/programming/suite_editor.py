@@ -25,16 +25,16 @@ from lms_desktop.assessment.code_tests import (
 from lms_desktop.client.errors import InvalidInputError, as_input_error
 from lms_desktop.client.grading.grade_drafts import save_rescored_drafts
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
+from lms_desktop.client.programming.copies import ModelSolution
 from lms_desktop.client.programming.running import ProgramRunner
 from lms_desktop.client.programming.suites import check_suite, load_suite, require_visible_files, save_suite
 from lms_desktop.i18n import N_, _
 from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.sandbox.autograder import describe_model_failures
 from lms_desktop.sandbox.folders import read_tests
-from lms_desktop.sandbox.process import ProgramFiles
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType
 from lms_desktop.views.programming.console import use_code_font
-from lms_desktop.views.programming.results import RunTestsDialog
+from lms_desktop.views.programming.copy_page import ValidationDialog
 from lms_desktop.views.programming.suite_options import SuiteOptions, check_box
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext
@@ -264,6 +264,7 @@ class SuiteForm(QWidget):
     ) -> None:
         super().__init__()
         self.setObjectName("suite.form")
+        self._context = context
         self._session = context.session
         self.messages = context.messages
         self.tasks = host.tasks
@@ -415,11 +416,7 @@ class SuiteForm(QWidget):
         suite, _failures = await self._calibrate()
         if not (suite.has_tests and suite.files(CaseKind.SOLUTION)):
             raise InvalidInputError(_("Add a model solution and at least one test first."))
-
-        async def read_solution() -> ProgramFiles:
-            return suite.files(CaseKind.SOLUTION)
-
-        RunTestsDialog(self, self.messages, read_solution, suite).open()
+        ValidationDialog(self, self._context, ModelSolution(self._course, suite)).open()
 
     async def save(self, assignment: int) -> None:
         """Save the tests, and update the rubric and draft grades."""

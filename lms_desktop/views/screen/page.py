@@ -31,6 +31,7 @@ from lms_desktop.views.widgets.tasks import DeadlineTimer, ReloadTimer, TaskScop
 if TYPE_CHECKING:
     from lms_desktop.client.overview.inbox import InboxItem
     from lms_desktop.client.paper.import_job import ScanImportJob
+    from lms_desktop.client.programming.copies import ProgramCopy, ProgramOrigin
 
 LOADING_INDICATOR_DELAY_MS = 300
 RELOAD_DELAY_MS = 60
@@ -101,6 +102,7 @@ class PageContext:
         group_filters: The ID of the group that each course's pages show, by course. None shows all.
         shell: The parent for a window that outlives the page.
         projected_answers: The typed answers that the teacher has picked for the projector, by poll ID.
+        scratch_copies: The programs that were last typed outside any workspace. Cleared on lock.
     """
 
     session: Session
@@ -128,6 +130,7 @@ class PageContext:
     scan_imports: dict[int, ScanImportJob] = field(default_factory=dict)
     group_filters: dict[int, int | None] = field(default_factory=dict)
     projected_answers: dict[int, frozenset[str]] = field(default_factory=dict)
+    scratch_copies: dict[ProgramOrigin, ProgramCopy] = field(default_factory=dict)
 
     @property
     def zone(self) -> str:
@@ -149,6 +152,9 @@ class Page(QWidget):
 
     rerouted = Signal(object)
     """Emitted with the `Route` that now leads to this page, for example once a new item has an ID."""
+
+    redirected = Signal(object)
+    """Emitted with a `Route` whose page takes the place of this one, so that Back skips this one."""
 
     loaded = Signal()
     """Emitted when the content is first shown."""

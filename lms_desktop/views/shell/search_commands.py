@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses.course import list_courses, load_course_header
+from lms_desktop.client.programming.copies import BlankProgram
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
@@ -14,6 +15,7 @@ from lms_desktop.views.attendance.routes import lesson_route
 from lms_desktop.views.cohorts.cohorts import CohortsDialog
 from lms_desktop.views.courses.course_page import TABS, list_tabs
 from lms_desktop.views.machines.stick_backup import StickBackupDialog
+from lms_desktop.views.programming.copy_route import copy_route
 from lms_desktop.views.report_cards.card_view import CheckCardDialog
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
@@ -72,6 +74,8 @@ def _course_pages(context: PageContext, course: CourseRow, tabs: list[str]) -> I
         )
     if course.is_class_page:
         return
+    if course.teaches:
+        yield PaletteItem(copy_route(BlankProgram(course.course)), _("Python editor"), title, "code")
     if course.is_student:
         yield PaletteItem(Route("ask", course.course, title), _("Ask the tutor"), title, "tutor")
     if course.is_staff:

@@ -327,6 +327,7 @@ class Shell(QWidget):
         self.page.retitled.connect(self._header.title.set_full_text)
         self.page.loaded.connect(self._announce_page)
         self.page.rerouted.connect(self._on_rerouted)
+        self.page.redirected.connect(self._show_page)
         self.page.attention_changed.connect(self._allow_lesson_bar)
         self._route = route
         self._allow_lesson_bar()
@@ -728,6 +729,7 @@ class Shell(QWidget):
             self.tasks.start(conversation.cancel())
         self.context.tutor_chats.clear()
         self.context.practice_rounds.clear()
+        self.context.scratch_copies.clear()
         self.context.attention.clear()
         for job in self.context.scan_imports.values():
             job.stop()

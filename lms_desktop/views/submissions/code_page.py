@@ -7,11 +7,9 @@ from PySide6.QtGui import QGuiApplication
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.code_tests import is_program
-from lms_desktop.client.courses.versions import get_stored_files
 from lms_desktop.client.programming.projects import WorkspaceProject
 from lms_desktop.client.programming.running import choose_first_file
 from lms_desktop.client.programming.suites import load_suite
-from lms_desktop.client.submissions.form_labels import SEE_ATTACHMENTS
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, load_assignment_details
 from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.client.workspaces.status_messages import describe_problems, describe_saving
@@ -19,17 +17,15 @@ from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.programming.editor_page import EditorPage
+from lms_desktop.views.programming.task_view import TaskView
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.submissions.workspace_dialogs import WorkspaceHistoryDialog
 from lms_desktop.views.submissions.workspace_panel import WorkspaceSubmitRequest
-from lms_desktop.views.viewer.content_label import ContentLabel
 from lms_desktop.views.viewer.file_actions import show_folder
 from lms_desktop.views.widgets.common import (
     Banner,
-    ScrollPage,
     button,
     hbox,
-    label,
     relabel,
     shortcut,
     vbox,
@@ -86,21 +82,7 @@ class CodePage(EditorPage):
         app.applicationStateChanged.connect(self._on_application_state)
 
     def _build_task(self) -> QWidget:
-        self._title = label("", "title", wrap=True)
-        self._title.setMinimumWidth(1)  # or one long word takes the editor's room
-        self._due = label("", "muted", wrap=True)
-        self._instructions = ContentLabel(self.context, 0, "code.instructions", _("Instructions"))
-        self._attachments = button(
-            _("View attachments"), "code.attachments", kind="link", on_click=self._view_attachments
-        )
-        text = ScrollPage(
-            vbox(self._title, self._due, gap=2),
-            self._instructions,
-            hbox(self._attachments, None),
-            None,
-            gap=12,
-            padding=0,
-        )
+        self._task = TaskView(self.context, "assignment")
         self._hand = button(
             _("Raise hand"),
             "code.hand",
@@ -108,7 +90,7 @@ class CodePage(EditorPage):
             icon_name="flag",
             on_click=lambda: self.tasks.start(self._toggle_hand(), busy=self._hand),
         )
-        return wrap_layout(vbox(text, hbox(self._hand, None), margins=(0, 4, 0, 0), stretch=0))
+        return wrap_layout(vbox(self._task, hbox(self._hand, None), stretch=0))
 
     @property
     def content_course(self) -> int | None:
@@ -121,7 +103,7 @@ class CodePage(EditorPage):
         self.workspace, self._reporter = self.context.workspaces.attend(row)
         if not self.is_loaded:
             self.source.project = WorkspaceProject(self.workspace)
-        self.results.row = row
+        self.offer_tutor(row.course, row.assignment)
         self.results.suite = await load_suite(self.session, course=row.course, assignment=row.assignment)
         if not self.is_loaded:
             await self.workspace.open()
@@ -145,18 +127,10 @@ class CodePage(EditorPage):
 
     def _show_assignment(self, details: AssignmentDetails) -> None:
         self._details = details
-        content = details.row.content
         deadline = details.deadline
-        self._title.setText(content.title)
         self.retitled.emit(deadline.status.course_title)
         due = _("Due {due_text}.").format(due_text=deadline.due_text)
-        self._due.setText(due if deadline.has_due_date else _("No due date"))
-        attachments = content.files.files if content.files is not None else ()
-        if attachments:
-            self._instructions.set_attachments(get_stored_files(self.session, content))
-        self._instructions.course = details.row.course
-        self._instructions.set_text(content.text or (_(SEE_ATTACHMENTS) if attachments else ""))
-        self._attachments.setVisible(not all(is_program(file.name) for file in attachments))
+        self._task.show_assignment(details.row, due if deadline.has_due_date else _("No due date"))
         self.test_button.setVisible(self.results.suite.has_tests)
         self._submit.setVisible(deadline.accepts_submissions)
         self._closed.set_message("" if deadline.accepts_submissions else deadline.late_policy_text())
@@ -209,10 +183,6 @@ class CodePage(EditorPage):
     async def _open_folder(self) -> None:
         await self.workspace.open()
         show_folder(self.workspace.folder.path)
-
-    def _view_attachments(self) -> None:
-        row = self.workspace.row
-        self.context.navigate(Route("attachments", row.assignment, row.content.title, row.course))
 
     def close_page(self) -> None:
         """Stop the program. The workspace writes what was just typed."""

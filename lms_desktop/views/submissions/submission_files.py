@@ -3,9 +3,11 @@
 from collections.abc import Sequence
 
 from lms_desktop.assessment.annotations import Annotation, number_annotations
+from lms_desktop.assessment.code_tests import is_program
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import StoredFiles
-from lms_desktop.client.programming.running import read_stored_program
+from lms_desktop.client.programming.copies import OwnSubmission, TeamSubmission
+from lms_desktop.client.programming.suites import load_suite
 from lms_desktop.client.submissions.student_assignment import load_released_annotations
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.client.submissions.team_work import TeamVersion, load_team_version
@@ -13,10 +15,10 @@ from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.annotations.annotated_view import AnnotatedView
-from lms_desktop.views.programming.code_buttons import CodeButtons
+from lms_desktop.views.programming.copy_route import FirstAction, copy_route
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.viewer.file_pages import FilesPage
-from lms_desktop.views.widgets.common import menu_button
+from lms_desktop.views.widgets.common import button, menu_button
 
 
 class SubmissionFilesPage(FilesPage):
@@ -36,8 +38,13 @@ class SubmissionFilesPage(FilesPage):
         self._export = menu_button("annotations", _("&Export"), self.annotated.export_entries(self.files))
         self._export.hide()
         self.file.add_tool(self._export)
-        self._code = CodeButtons(self, self.assignment_id, lambda: read_stored_program(self._stored))
-        self.file.add_tool(self._code)
+        self._run = button(_("Run"), "version.run", icon_name="play", on_click=lambda: self._edit("run"))
+        self._test = button(
+            _("Run tests"), "version.test", icon_name="check-circle", on_click=lambda: self._edit("test")
+        )
+        for tool in (self._run, self._test):
+            self.file.add_tool(tool)
+            tool.hide()
         self.annotated.layer_changed.connect(
             lambda: self._export.setEnabled(self.annotated.layer is not None)
         )
@@ -51,9 +58,22 @@ class SubmissionFilesPage(FilesPage):
             work = own = await open_own_submission(self.session, version=self._version)
             self.note.setText(_("Your note: {note}").format(note=own.note))
             self.note.setVisible(bool(own.note))
-        self._code.set_file_names([file.name for file in work.files])
-        self._code.refresh(self._version.course)
+        if any(is_program(file.name) for file in work.files):
+            self._run.show()
+            self.tasks.start(self._offer_tests(), key="tests")
         return work
+
+    async def _offer_tests(self) -> None:
+        version = self._version
+        suite = await load_suite(self.session, course=version.course, assignment=version.assignment)
+        self._test.setVisible(suite.has_tests)
+
+    def _edit(self, action: FirstAction) -> None:
+        version = self._version
+        if isinstance(version, TeamVersion):
+            self.context.navigate(copy_route(TeamSubmission(version.assignment, version.submission), action))
+        else:
+            self.context.navigate(copy_route(OwnSubmission(version), action))
 
     async def _reload_team_version(self) -> TeamVersion:
         version = self._version

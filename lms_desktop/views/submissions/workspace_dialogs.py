@@ -19,11 +19,11 @@ class WorkspaceFilesDialog(Dialog):
     """Lists every file with its sync status, problems first."""
 
     def __init__(self, page: Page, workspace: Workspace) -> None:
-        super().__init__(page, "workspace_files", _("Workspace files"), _("&Close"), page.messages, width=720)
+        super().__init__(page, "workspace_files", _("Your files"), _("&Close"), page.messages, width=720)
         self.cancel_button.hide()
         self.table: Table[tuple[str, str]] = Table(
             "workspace_files.table",
-            _("Workspace files"),
+            _("Your files"),
             [
                 Column(_("File"), lambda row: row[0], 260, strong=True, tip=lambda row: row[0]),
                 Column(_("Status"), lambda row: row[1], tip=lambda row: row[1]),

@@ -117,7 +117,7 @@ class WorkspacePanel(QWidget):
             on_click=lambda: page.tasks.start(self._toggle_hand(), busy=self._hand),
         )
         self._more = attach_menu(
-            icon_button("more", "workspace.more", _("More workspace actions")),
+            icon_button("more", "workspace.more", _("More actions for your files")),
             "workspace",
             (
                 ("start", "open", _("Start a &workspace"), lambda: self._start(self._open_folder)),
@@ -223,6 +223,7 @@ class WorkspacePanel(QWidget):
             if self._is_program:
                 status = _("Write and run your program here. It follows you to any computer.")
         relabel(self._edit, _("Continue &working") if is_started else _("Start &working"))
+        relabel(self._submit, _("Submit program") if self._is_program else _("Submit workspace"))
         relabel(self._open, _("Open folder") if self._is_program else action)
         relabel(self._hand, _("Lower hand") if self._reporter.hand else _("Raise hand"))
         self._queued.set_message(
@@ -293,7 +294,8 @@ class WorkspacePanel(QWidget):
         self._more.setVisible(is_expanded or is_offered)
         self._offer.setVisible(has_link)
         self._title.setVisible(not (has_link or is_one_row))
-        self._title.setText(_("Workspace") if is_expanded else _("In class"))
+        title = _("Your program") if self._is_program else _("Workspace")
+        self._title.setText(title if is_expanded else _("In class"))
         for notice in (self._notice, self._inline_notice):
             notice.setText(self._privacy_notice(is_expanded=is_expanded))
         self._notice.setHidden(is_one_row)

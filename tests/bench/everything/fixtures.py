@@ -13,6 +13,7 @@ from reportlab.pdfgen.canvas import Canvas
 from lms_desktop.assessment.paper.layout import PrintLayout
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.courses.course import add_assignment
+from lms_desktop.client.courses.drafts import publish
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
@@ -24,6 +25,7 @@ from lms_desktop.client.report_cards import issuing, signing
 from lms_desktop.client.report_cards.class_cards import load_card_sheet
 from lms_desktop.client.session import Session
 from lms_desktop.client.signin.signin import sign_in
+from lms_desktop.demo.content.programming import publish_programming
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.deadlines import DAY
@@ -35,6 +37,7 @@ from tests.support.paper.paper import print_bubble_test, scan, scanner_pdf, writ
 from tests.support.paper.paper_quizzes import ITEMS, publish_test
 from tests.support.paper.piles import add_paper_test
 from tests.support.paper.quiz_scripts import scan_script
+from tests.support.small_school.programming import start_workspace
 
 if TYPE_CHECKING:
     from tests.bench.everything.window import TimedWindow
@@ -97,6 +100,31 @@ async def add_program(app: TimedWindow) -> None:
     content = Assignment("Program", "Add.", None, now_ms() + DAY, teacher.zone, 2000)
     sent = await add_assignment(teacher, course=app.ids["course"], content=content, paths=[path])
     app.ids["program"] = sent.record_id
+    teacher.sign_out()
+
+
+async def add_python_work(app: TimedWindow) -> None:
+    """Publish `python`, with tests. `python_student` has saved work, and has submitted `python_version`."""
+    if "python" in app.ids:
+        return
+    teacher = await _sign_in(app)
+    app.ids["python"] = assignment = await publish_programming(teacher, app.ids["course"], now_ms() + DAY)
+    student = await _sign_in(app, SchoolYear.load(app.folder).courses[0].roster[1])
+    workspace = await start_workspace(student, assignment)
+    await submit_file(student, assignment, workspace.folder.path / "main.py")
+    app.ids["python_student"] = student.person.number
+    (row,) = (await load_grading_list(teacher, assignment=assignment, students=[student.person.number])).rows
+    app.ids["python_version"] = row.current_version
+    student.sign_out()
+    teacher.sign_out()
+
+
+async def add_examples(app: TimedWindow) -> None:
+    """Publish `examples`, a page with 20 Python blocks. Each stops with an error."""
+    teacher = await _sign_in(app)
+    text = "\n\n".join(f"Example {n}\n\n```python\nprint({n} + total)\n```" for n in range(20))
+    sent = await publish(teacher, course=app.ids["course"], content=Material("Examples", text=text))
+    app.ids["examples"] = sent.record_id
     teacher.sign_out()
 
 

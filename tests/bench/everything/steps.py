@@ -100,6 +100,18 @@ def _next(name: str, times: int) -> Step:
     return Step(name, lambda app: app.page.move_selection(1), times=times)
 
 
+def _open_copy(name: str, origin: str, *records: str, prepare: str = "add_python_work") -> Step:
+    """Return a step that opens the editor on a copy. `records` name the arguments of the origin's class."""
+
+    def navigate(app: TimedWindow) -> None:
+        source = getattr(api("programming.copies"), origin)(*(app.ids[record] for record in records))
+        app.window.shell.navigate(
+            import_module("lms_desktop.views.programming.copy_route").copy_route(source)
+        )
+
+    return Step(name, navigate, "code_copy", prepare=_fixture(prepare), quiet_s=3)
+
+
 def _duplicate_question(app: TimedWindow) -> object:
     app.page._select(next(iter(app.page.bank.items)))
     return app.page._duplicate()
@@ -241,6 +253,11 @@ _TEACHER = (
     visit("courses"),
     visit("student_view", "student_view", "course"),
     visit("assignment_preview", "assignment_preview", "open"),
+    visit("new_program", "new_program", "course"),
+    _open_copy("editor_student_view", "StarterProgram", "python"),
+    _open_copy("editor_submission", "StudentSubmission", "python_version"),
+    _open_copy("editor_saved_work", "UnsubmittedWork", "python", "python_student"),
+    Step("editor_project", lambda app: app.window.toggle_projector(), times=2, quiet_s=3),
     visit("edit_assignment", "edit_coursework", "open"),
     visit("new_discussion", "new_discussion", "course"),
     visit("new_page", "new_page", "course"),
@@ -307,6 +324,21 @@ _STUDENT = (
     visit("attachments", "attachments", "program", "course", prepare=_fixture("add_program"), quiet_s=3),
     visit("code", "code", "program", prepare=_fixture("add_program"), quiet_s=3),
     Step("code_key", lambda _app: QTest.keyClicks(_find("code.text"), "x"), times=5, quiet_s=0.8),
+    visit(
+        "python_assignment",
+        "assignment",
+        "python",
+        prepare=_fixture("add_python_work"),
+        quiet_s=3,
+        needs="programming.copies",
+    ),
+    _open_copy("try_it", "PageExamples", "examples", "examples", prepare="add_examples"),
+    Step(
+        "tutor_beside_code",
+        lambda _app: _find("code.ask").click(),
+        prepare=lambda _app: _find("code.run").click(),
+        quiet_s=3,
+    ),
     visit("report_card", "report_card", "term", prepare=_fixture("release_own_card")),
     Step("quiz_start", _start_quiz, "attempt", quiet_s=0.8),
 )

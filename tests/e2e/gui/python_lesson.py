@@ -34,6 +34,7 @@ async def sit_down(school: DemoSchool, machine: str, username: str) -> GuiDriver
 async def edit(student: GuiDriver, expected: str, source: str) -> None:
     """Change main.py outside the app, wait until that has synced, and run the tests."""
     await student.click_row(TITLE)
+    await student.click("code.details")
     script = await open_workspace(student) / "main.py"
     workspace = student.page.workspace_panel.workspace
     before = workspace.state
@@ -61,11 +62,6 @@ async def teach(school: DemoSchool) -> None:
     await edit(mia, STARTER, SUBMISSIONS[0])
     await mia.wait_for_text("2 of 3 tests passed")
     await mia.click("code.ask")
-    await mia.find("ask.attachment")
-    await mia.activate()
-    await mia.settle()
-    await mia.click("ask.question")
-    await mia.press_keys("Return")
     await mia.wait_for_text("Follow your code by hand")
     await mia.find("ask.exchange.1.source.1")
     print("failed a test and asked the tutor", flush=True)

@@ -18,15 +18,17 @@ from lms_desktop.client.submissions.submit import open_own_submission, prepare_s
 from lms_desktop.client.workspaces import buffers
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.system import filesystem
+from lms_desktop.views.programming.task_view import ASSIGNMENT_DETAILS
+from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import sign_in
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.forms import write
-from tests.views.navigation import navigate, sign_out
+from tests.views.navigation import go, navigate, sign_out
 from tests.views.sample_courses import publish
 
 
 def open_editor(student, assignment):
-    navigate(student, "assignment", assignment)
+    go(student, Route("assignment", assignment, item=ASSIGNMENT_DETAILS))
     student.press("workspace.edit")
     return student.find("code.text")
 
@@ -63,11 +65,8 @@ def test_a_student_writes_tests_and_submits_a_program_without_leaving_the_app(op
     zofia.wait_until(lambda: editor.hasFocus() and editor.textCursor().blockNumber() == 1)
     assert find_accessibility_problems(zofia.page) == []
     zofia.press("code.ask")
-    attached = zofia.find("ask.attachment").toPlainText()
-    assert attached.startswith("n = int(")
-    assert "NameError" in attached
-    zofia.press("header.back")
-    assert zofia.find("code.text").textCursor().blockNumber() == 1
+    assert "Ask the tutor" in zofia.visible_text(zofia.page.tutor)
+    assert editor.isVisible()
 
     type_lines(zofia, "print('go', flush=True)", "while True:", "pass")
     zofia.press("code.run", settle=False)

@@ -100,7 +100,7 @@ def test_tests_are_autosaved_validated_and_added_to_the_rubric(grader: Actor, tm
     grader.wait_for_text("File contents")
     grader.press("suite.validate")
     grader.wait_for_text("1 of 1 test passed")
-    grader.press("tests.cancel")
+    grader.press("validation.ok")
     grader.press("suite.ok")
     grader.wait_until_closed("suite")
     grader.wait_for_text("Visible tests")
@@ -119,7 +119,7 @@ def test_imported_tests_replace_the_blank_one_and_get_readable_names(grader: Act
     grader.choose_menu_item("suite.add", "suite.add.solution")
     grader.press("suite.validate")
     grader.wait_for_text("1 of 1 test passed")
-    assert grader.dialog("tests").results.table.rows.index(0, 0).data() == "empty list"
+    assert grader.find("tests.results").rows.index(0, 0).data() == "empty list"
 
 
 def test_one_point_is_singular() -> None:
@@ -265,10 +265,10 @@ def test_run_takes_input_links_tracebacks_and_stops(grader: Actor, assignment: i
     assert 'href="frame:0"' in output.toHtml()
     output.anchorClicked.emit(QUrl("frame:0"))
     grader.settle()
-    assert "Target: " in grader.find("run.source.text").textCursor().selectedText()
-    grader.press("run.ok", settle=False)
+    assert "Target: " in grader.find("code.text").textCursor().block().text()
+    grader.press("code.run", settle=False)
     grader.wait_for_text("waiting for input")
-    grader.press("run.stop", settle=False)
+    grader.press("code.stop", settle=False)
     grader.wait_for_text("You stopped the program")
 
 
@@ -277,19 +277,23 @@ def test_student_sees_a_diff_and_takes_it_to_the_tutor(open_app, scenario, assig
     version = grading_list.rows[0].current_version
     mia = open_app("A").sign_in("mia")
     open_page(mia, Route("version", version.submission, "", version))
-    mia.press("code.test")
+    mia.press("version.test")
     mia.wait_for_text("2 of 3 tests passed")
     assert mia.find("tests.expected").toPlainText() == "  Searching 3 numbers\n≠ Index: 2\n"
     assert mia.find("tests.actual").toPlainText() == "  Searching 3 numbers\n≠ Index: -1\n"
-    _question, draft = question_autosave_names(scenario.classroom.course, assignment)
+    course = scenario.classroom.course
+    _question, draft = question_autosave_names(course, assignment)
     mia.run(mia.page.session.local_autosaves.save(draft, SavedText("My plan")))
-    mia.press("tests.ask")
-    attached = mia.find("ask.attachment").toPlainText()
-    assert attached.startswith("My plan")
-    assert "def search" in attached
-    assert "Index: -1" in attached
-    assert attached.endswith("AssertionError: Last item")
-    assert "Last item" in mia.page.composer.toPlainText()
+    mia.press("code.ask")
+    chats = mia.page.context.tutor_chats
+    mia.wait_until(lambda: chats[course, assignment].states)
+    (asked,) = chats[course, assignment].states
+    assert "Last item" in asked.question
+    assert "def search" in asked.attached_text
+    assert "Index: -1" in asked.attached_text
+    assert asked.attached_text.endswith("AssertionError: Last item")
+    assert mia.find("ask.attachment").toPlainText() == "My plan"
+    assert mia.find("code.text").isVisible()
 
 
 def test_tests_are_copied_with_the_course_and_can_be_erased(scenario, assignment: int, run) -> None:
@@ -434,7 +438,7 @@ def test_a_folder_is_previewed_and_saved_byte_for_byte(grader: Actor, scenario, 
     grader.type("suite.tolerance", "0,05")
     grader.press("suite.validate")
     grader.wait_for_text("1 of 1 test passed")
-    grader.press("tests.cancel")
+    grader.press("validation.ok")
     grader.press("suite.ok")
     grader.wait_until_closed("suite")
     suite = grader.run(load_suite(grader.page.session, **where))

@@ -3,7 +3,7 @@
 import hashlib
 import re
 import unicodedata
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from dataclasses import replace as replace_fields
 
@@ -37,6 +37,7 @@ from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
+from lms_desktop.school.courses.courses import MemberRow
 from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.programming.code_tests import StaffCodeTests
 from lms_desktop.text.folding import fold_text
@@ -203,13 +204,17 @@ def hide_names(grading_list: GradingList) -> GradingList:
     numbered = (
         replace(row, name=_("Student {number}").format(number=number)) for number, row in enumerate(rows, 1)
     )
-    words = frozenset(
+    return replace_fields(grading_list, rows=tuple(numbered), hidden_names=list_name_words(rows))
+
+
+def list_name_words(students: Iterable[GradingRow | MemberRow]) -> frozenset[str]:
+    """Return the normalised words of students' names and usernames, for `redact_file_name`."""
+    return frozenset(
         word
-        for row in rows
-        for word in _WORD.findall(fold_text(f"{row.name} {row.username}"))
+        for student in students
+        for word in _WORD.findall(fold_text(f"{student.name} {student.username}"))
         if len(word) > 1
     )
-    return replace_fields(grading_list, rows=tuple(numbered), hidden_names=words)
 
 
 def redact_file_name(hidden_names: frozenset[str], name: str) -> str:
