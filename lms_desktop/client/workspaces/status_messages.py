@@ -24,6 +24,21 @@ def describe_saving(workspace: Workspace, shown: str) -> str:
     return _("Saved")
 
 
+def describe_staff_view(*, has_files: bool, has_tests: bool) -> str:
+    """Return what course staff can see of a student who is working on an assignment."""
+    if has_tests:
+        return _(
+            "Course staff can see that you are here and how many tests you pass, and can collect these "
+            "files. They cannot see your screen."
+        )
+    if has_files:
+        return _(
+            "Course staff can see that you are here, and can collect these files. "
+            "They cannot see your screen."
+        )
+    return _("Course staff can see that you are here. They cannot see your screen.")
+
+
 def describe_problems(workspace: Workspace, *, lists_waiting: bool = False) -> str:
     """Return the warnings about a workspace, one per line, or "".
 

@@ -63,7 +63,8 @@ class CopyPage(EditorPage):
         self._copy = copy = await self._load_copy()
         self.course_id = copy.course
         self.source.project = copy.project
-        if self.session.person.role is Role.STUDENT:
+        is_student = self.session.person.role is Role.STUDENT
+        if is_student:
             assignment_id = copy.source.assignment if isinstance(copy.source, AssignmentRow) else None
             self.offer_tutor(copy.course, assignment_id)
         name = self._request.file if self._request.file in copy.project.names else copy.first_file
@@ -74,6 +75,9 @@ class CopyPage(EditorPage):
             is_preview = isinstance(self._request.origin, StarterProgram)
             self._task = TaskView(self.context, "assignment_preview" if is_preview else "")
             self._task.show_assignment(copy.source, copy.description)
+            if is_student:  # It looks like the editor in which she does this assignment.
+                text = _("This is a temporary copy. What you change here is not kept, and is not submitted.")
+                self._notice.set_message(text)
         self._show_copy(copy)
 
     async def _load_copy(self) -> ProgramCopy:
@@ -90,6 +94,7 @@ class CopyPage(EditorPage):
     def _show_page(self, row: MaterialRow, example: str) -> None:
         view = ExamplesView("code.page", lambda name: self.tasks.start(self._try(name), key="file"))
         self.show_beside(view, _("Page"))
+        self.retitled.emit(row.content.title)
         view.setAccessibleName(row.content.title)
         view.update_content(render_content(row.content.text))
         self.loaded.connect(lambda: QTimer.singleShot(0, view, lambda: view.scroll_to_example(example)))
@@ -117,10 +122,6 @@ class CopyPage(EditorPage):
     def _show_copy(self, copy: ProgramCopy) -> None:
         self.results.suite = copy.suite.for_students() if self._is_projecting else copy.suite
         self.test_button.setVisible(self.results.suite.has_tests)
-        notice = _("This is a temporary copy. What you change here is not kept, and is not submitted.")
-        if self.session.person.role is not Role.STUDENT:
-            notice = _("This is a temporary copy. What you change here is not kept, and no student sees it.")
-        self._notice.set_message(notice if self._task is not None and not self._is_projecting else "")
         if self._task is not None and isinstance(copy.source, AssignmentRow):
             # The title or text of work for selected students can name them.
             is_private = bool(copy.description) or copy.source.content.selected_only

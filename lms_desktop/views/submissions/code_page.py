@@ -12,7 +12,11 @@ from lms_desktop.client.programming.running import choose_first_file
 from lms_desktop.client.programming.suites import load_suite
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, load_assignment_details
 from lms_desktop.client.workspaces.presence import PresenceReporter
-from lms_desktop.client.workspaces.status_messages import describe_problems, describe_saving
+from lms_desktop.client.workspaces.status_messages import (
+    describe_problems,
+    describe_saving,
+    describe_staff_view,
+)
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
@@ -26,6 +30,7 @@ from lms_desktop.views.widgets.common import (
     Banner,
     button,
     hbox,
+    label,
     relabel,
     shortcut,
     vbox,
@@ -90,7 +95,8 @@ class CodePage(EditorPage):
             icon_name="flag",
             on_click=lambda: self.tasks.start(self._toggle_hand(), busy=self._hand),
         )
-        return wrap_layout(vbox(self._task, hbox(self._hand, None), stretch=0))
+        self._privacy = label("", "small", wrap=True)
+        return wrap_layout(vbox(self._task, self._privacy, hbox(self._hand, None), stretch=0))
 
     @property
     def content_course(self) -> int | None:
@@ -131,7 +137,9 @@ class CodePage(EditorPage):
         self.retitled.emit(deadline.status.course_title)
         due = _("Due {due_text}.").format(due_text=deadline.due_text)
         self._task.show_assignment(details.row, due if deadline.has_due_date else _("No due date"))
-        self.test_button.setVisible(self.results.suite.has_tests)
+        has_tests = self.results.suite.has_tests
+        self._privacy.setText(describe_staff_view(has_files=True, has_tests=has_tests))
+        self.test_button.setVisible(has_tests)
         self._submit.setVisible(deadline.accepts_submissions)
         self._closed.set_message("" if deadline.accepts_submissions else deadline.late_policy_text())
         self._late.set_message(deadline.late_warning(), "warning")

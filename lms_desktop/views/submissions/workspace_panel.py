@@ -20,7 +20,7 @@ from lms_desktop.client.submissions.submit import PreparedSubmission, empty_sele
 from lms_desktop.client.workspaces import import_export
 from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.client.workspaces.quarantined_files import preview_files, save_copies
-from lms_desktop.client.workspaces.status_messages import describe_problems
+from lms_desktop.client.workspaces.status_messages import describe_problems, describe_staff_view
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.screen.page import Page, Route
@@ -297,22 +297,9 @@ class WorkspacePanel(QWidget):
         title = _("Your program") if self._is_program else _("Workspace")
         self._title.setText(title if is_expanded else _("In class"))
         for notice in (self._notice, self._inline_notice):
-            notice.setText(self._privacy_notice(is_expanded=is_expanded))
+            notice.setText(describe_staff_view(has_files=is_expanded, has_tests=self._has_tests))
         self._notice.setHidden(is_one_row)
         self._inline_notice.setVisible(is_one_row)
-
-    def _privacy_notice(self, *, is_expanded: bool) -> str:
-        if self._has_tests:
-            return _(
-                "Course staff can see that you are here and how many tests you pass, and can collect these "
-                "files. They cannot see your screen."
-            )
-        if is_expanded:
-            return _(
-                "Course staff can see that you are here, and can collect these files. "
-                "They cannot see your screen."
-            )
-        return _("Course staff can see that you are here. They cannot see your screen.")
 
     def submit(self) -> None:
         """Submit the folder's files, if the assignment still takes work."""

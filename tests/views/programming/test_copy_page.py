@@ -1,5 +1,6 @@
 """The editor on a temporary copy: where it opens, what it projects, and what it leaves behind."""
 
+import gc
 import tempfile
 from pathlib import Path
 
@@ -13,6 +14,7 @@ from lms_desktop.client.courses.drafts import publish
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rubrics.rubrics import set_names_hidden
 from lms_desktop.client.programming.copies import choose_nameless_paths
+from lms_desktop.client.programming.projects import TemporaryCopy
 from lms_desktop.client.workspaces.import_export import read_files
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.demo.content.programming import STARTER, publish_programming
@@ -40,6 +42,16 @@ def replace_code(actor: Actor, code: str) -> None:
     editor = actor.find("code.text")
     editor.selectAll()
     editor.insertPlainText(code)
+
+
+def list_files(actor: Actor) -> list[str]:
+    chooser = actor.find("code.file")
+    return list(map(chooser.itemText, range(chooser.count())))
+
+
+def count_copies() -> int:
+    gc.collect()
+    return sum(type(each) is TemporaryCopy for each in gc.get_objects())
 
 
 def files_holding(text: str, *roots: Path) -> list[Path]:
@@ -79,11 +91,9 @@ print("ran")
     replace_code(grader, "print('corrected by the teacher')")
     grader.press("code.test")
     grader.wait_for_text("0 of 5 tests passed")
-    assert find_accessibility_problems(grader.page) == []
 
     grader.press("code.project")
-    chooser = grader.find("code.file")
-    names = " ".join(map(chooser.itemText, range(chooser.count())))
+    names = list_files(grader)
     assert "mia" not in f"{grader.window.windowTitle()} {names}".lower()
     assert mia.person.name not in grader.visible_text()
     assert "of 5" not in grader.visible_text()
@@ -94,8 +104,10 @@ print("ran")
     assert mia.person.name in grader.visible_text()
 
     grader.lock()
+    grader.wait_until(lambda: count_copies() == 0)
     grader.unlock("omar")
     assert grader.find("code.text").code == hostile
+    assert find_accessibility_problems(grader.page) == []
     assert files_holding("corrected by the teacher", scratch, grader.window.user_data) == []
     assert list(scratch.rglob("stolen")) == []
     assert outside.read_text() == "the teacher's"
@@ -162,6 +174,7 @@ def test_a_python_assignment_opens_in_the_editor_for_a_student_and_in_the_studen
     mia = open_app("A").sign_in("mia")
     go(mia, Route("assignment", assignment))
     assert mia.find("code.text").code == STARTER
+    assert "how many tests you pass" in mia.visible_text()
     mia.press("header.back")
     assert mia.page.objectName() == "page.student"
     go(mia, Route("assignment", assignment))
