@@ -14,6 +14,7 @@ from lms_desktop.assessment.code_tests import MAX_SUITE_BYTES, MAX_TESTS, is_saf
 from lms_desktop.documents.archives import central_directory_size, is_os_metadata, zip_entry_name
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
+from lms_desktop.sandbox.github_classroom import CLASSROOM_PATHS
 from lms_desktop.sandbox.importer import ImportedTests, recognize_tests
 from lms_desktop.sandbox.process import MAX_PROGRAM_BYTES, ProgramFiles
 from lms_desktop.system import filesystem
@@ -121,6 +122,9 @@ def _entries(paths: Sequence[Path]) -> Iterator[_Entry]:
     first = paths[0]
     if first.is_dir():
         yield from ((name, partial(_open_inside, first, path)) for name, path in _walk(first))
+        for name in CLASSROOM_PATHS:  # in a hidden folder, which the walk skips
+            if filesystem.may_be_file(first / name):
+                yield name, partial(_open_inside, first, first / name)
     elif len(paths) == 1 and first.suffix.lower() == ".zip":
         yield from _zip_entries(first)
     else:
@@ -147,7 +151,8 @@ def _zip_entries(path: Path) -> Iterator[_Entry]:
     with archive:
         for info in archive.infolist():
             *folders, file = (name := zip_entry_name(info)).split("/")
-            if file and not any(map(_is_skipped_folder, folders)):
+            is_classroom_file = name in CLASSROOM_PATHS or name.partition("/")[2] in CLASSROOM_PATHS
+            if is_classroom_file or (file and not any(map(_is_skipped_folder, folders))):
                 yield name, partial(open_entry, info)
 
 

@@ -21,7 +21,14 @@ from msgspec.structs import astuple, replace
 from lms_desktop.assessment.code_tests import CaseKind, CodeTest, is_program, is_query
 from lms_desktop.assessment.output_comparison import Comparison
 from lms_desktop.i18n import _
-from lms_desktop.sandbox.layout import absent_modules, imported_modules, referenced_paths, used_files
+from lms_desktop.sandbox.github_classroom import CLASSROOM_PATHS, read_classroom_tests
+from lms_desktop.sandbox.layout import (
+    absent_modules,
+    find_script,
+    imported_modules,
+    referenced_paths,
+    used_files,
+)
 from lms_desktop.text.encoding import decode_text, describe_undecoded
 from lms_desktop.text.words import natural_key
 
@@ -117,10 +124,12 @@ class _Importer:
         }
         self._result = ImportedTests()
         self._test_source = ""
+        self._classroom_programs: set[str | None] = set()  # the files that GitHub Classroom's tests run
 
     def run(self) -> ImportedTests:
         self._take_kattis_package()
         self._skip_unsupported_tests()
+        self._take_classroom_tests()
         self._take_test_files()
         self._take_pairs()
         self._take_queries()
@@ -183,6 +192,36 @@ class _Importer:
                 self._skip(name, _("Only its comparison options are used."))
             elif not re.fullmatch(r"data/(sample|secret)/.*\.(in|ans)", name):
                 self._skip(name, _("The tests do not use it."))
+
+    def _take_classroom_tests(self) -> None:
+        """Read the tests of a GitHub Classroom repository, from the first of its files that lists any."""
+        file_names = [PurePosixPath(path).name for path in CLASSROOM_PATHS]
+        names = [name for wanted in file_names for name in self._texts if PurePosixPath(name).name == wanted]
+        has_tests = False
+        for name in names:
+            if has_tests:
+                self._skip(name, _("The tests do not use it."))
+                continue
+            try:
+                tests = read_classroom_tests(name, self._texts[name], self._script, self._files)
+            except ValueError as error:
+                self._skip(name, _("Its tests cannot be read: {reason}").format(reason=f"{error!s:.300}"))
+                continue
+            has_tests = bool(tests.cases or tests.skipped)
+            if not has_tests:
+                self._skip(name, _("No tests were found in it."))
+                continue
+            del self._texts[name]
+            self._result.skipped |= tests.skipped
+            for case in tests.cases:
+                program = find_script(self._texts, case.script or self._script)
+                if program and self._is_test(program, self._texts[program]):
+                    reason = _("It only runs {name}, which is imported as a test.")
+                    self._result.skipped[case.name] = reason.format(name=program)
+                    continue
+                self._classroom_programs.add(program)
+                self._result.comparison = tests.comparison
+                self._add(case, tests.note)
 
     def _is_test(self, name: str, text: str) -> bool:
         path = PurePosixPath(name)
@@ -355,7 +394,7 @@ class _Importer:
                 self._skip(name, _("Another version of this file is the model solution."))
         elif name in survey.models[:1] and len(survey.absent) == 1:
             self._take(name, CaseKind.SOLUTION, _copied_from(name), name=min(survey.absent))
-        elif path.name == self._script or name in survey.models:
+        elif path.name == self._script or name in survey.models or name in self._classroom_programs:
             self._take(name, CaseKind.SOLUTION)
         elif path.name == "conftest.py" or (path.name == "__init__.py" and not text.strip()):
             self._take(name, CaseKind.SUPPORT)

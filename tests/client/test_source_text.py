@@ -75,3 +75,10 @@ def test_python_reads_what_was_typed(data, typed):
 def test_a_declaration_that_python_cannot_use_is_saved_as_typed(name):
     typed = f"# coding: {name}\né"
     assert read_source(read_source(b"").with_text(typed).encode()).text == typed
+
+
+def test_edits_all_over_a_repetitive_file_keep_its_mixed_endings():
+    lines = [b"0,0,0\r\n" if number % 3 else b"0,0,0\n" for number in range(1_500)]
+    edited = [b"1" + line if number % 150 == 1 else line for number, line in enumerate(lines)]
+    typed = b"".join(edited).decode().replace("\r\n", "\n")
+    assert read_source(b"".join(lines)).with_text(typed).encode() == b"".join(edited)

@@ -25,6 +25,8 @@ from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, FileEntry
 from lms_desktop.wire import Hash, Record
 
 MAX_EDITABLE_BYTES: Final = 200_000
+"""Counted in UTF-8 with LF, so that whatever the editor has accepted opens again in any encoding."""
+_MAX_STORED_BYTES: Final = 4 * MAX_EDITABLE_BYTES + 2  # CRLF in UTF-16, after a byte order mark
 WRITE_DELAY_S: Final = 0.5
 """A power cut loses at most this much typing. Later keystrokes do not postpone the write."""
 
@@ -79,14 +81,25 @@ def check_file_name(name: str) -> None:
         )
 
 
+def is_editable_size(text: str) -> bool:
+    """Return whether the editor can hold a text."""
+    return len(text.encode(errors="replace")) <= MAX_EDITABLE_BYTES
+
+
+def describe_size_limit() -> str:
+    """Return a sentence that states the limit of `is_editable_size`."""
+    return _("This editor opens files of up to {size}.").format(size=format_size(MAX_EDITABLE_BYTES))
+
+
 def read_editable(name: str, data: bytes, advice: str = "") -> SourceText:
     """Return a file's text. Raises `InvalidInputError`, with `advice`, if the editor cannot show it."""
-    if len(data) > MAX_EDITABLE_BYTES:
-        text = _("This editor opens files of up to {size}.").format(size=format_size(MAX_EDITABLE_BYTES))
-        raise InvalidInputError(text, hint=advice)
+    if len(data) > _MAX_STORED_BYTES:
+        raise InvalidInputError(describe_size_limit(), hint=advice)
     source = None if name.lower().endswith(".ipynb") else read_source(data)
     if source is None:
         raise InvalidInputError(_("This file is not plain text."), hint=advice)
+    if not is_editable_size(source.text):
+        raise InvalidInputError(describe_size_limit(), hint=advice)
     return source
 
 
@@ -233,7 +246,7 @@ class EditBuffers:
         """Return a file's text and hash. None if it is missing, as it is while some editors save it."""
         try:
             with (self._folder.path / name).open("rb") as file:
-                data = file.read(MAX_EDITABLE_BYTES + 1)
+                data = file.read(_MAX_STORED_BYTES + 1)
         except FileNotFoundError:
             return None
         except OSError as error:

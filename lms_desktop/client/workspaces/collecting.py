@@ -232,8 +232,7 @@ def _skip_reason(
     if (current := row.current_version) is not None:
         submitted = {(file.name, file.sha256) for file in grading_list.files.get(current.submission, ())}
         entries = [*(file.entry for file in files), *kept]
-        differences = submitted ^ {(entry.name, entry.sha256) for entry in entries}
-        is_same = all(name in output for name, _sha256 in differences)
+        is_same = submitted == {(entry.name, entry.sha256) for entry in entries}
         is_final = not current.is_late and not current.is_collected and has_passed(row.due, now)
         if is_same or saved_at <= current.queued_at or is_final:
             return _("Already collected") if current.is_collected else _("Already submitted")

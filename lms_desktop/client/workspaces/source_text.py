@@ -5,7 +5,6 @@ import re
 from collections import Counter
 from contextlib import suppress
 from dataclasses import dataclass
-from difflib import SequenceMatcher
 from typing import Final
 
 from lms_desktop.text.encoding import decode_text, find_encoding
@@ -62,18 +61,34 @@ class SourceText:
         return SourceText(text, encoding, self.byte_order_mark, line_ends)
 
     def _line_ends_for(self, text: str) -> tuple[str, ...]:
-        """Unchanged lines keep their endings, and the others get the file's most common one."""
+        """The lines around an edit keep their endings, and the others get the file's most common one."""
         counts = Counter(self.line_ends)
         lines = text.split("\n")[:-1]
         ends = [max(counts, key=counts.__getitem__, default="\n")] * len(lines)
         if len(counts) > 1:
-            matcher = SequenceMatcher(None, self.text.split("\n")[:-1], lines)
-            for old, new, size in matcher.get_matching_blocks():
-                ends[new : new + size] = self.line_ends[old : old + size]
+            start, end = _count_kept_lines(self.text.split("\n")[:-1], lines)
+            ends[:start] = self.line_ends[:start]
+            ends[len(ends) - end :] = self.line_ends[len(self.line_ends) - end :]
         for number in range(1, len(ends)):
             if ends[number - 1] == "\r" and not lines[number] and ends[number] == "\n":
                 ends[number] = "\r"  # Together they would be read as one CRLF.
         return tuple(ends)
+
+
+def _count_kept_lines(old: list[str], new: list[str]) -> tuple[int, int]:
+    """Return how many lines at the start and at the end of a file have kept their place.
+
+    A diff would also match those in between, but can take many seconds for a repetitive file.
+    """
+    if len(old) == len(new):
+        return len(old), 0
+    start = _count_common(old, new)
+    return start, _count_common(old[start:][::-1], new[start:][::-1])
+
+
+def _count_common(old: list[str], new: list[str]) -> int:
+    differences = (index for index, (left, right) in enumerate(zip(old, new, strict=False)) if left != right)
+    return next(differences, min(len(old), len(new)))
 
 
 def read_source(data: bytes) -> SourceText | None:

@@ -485,11 +485,15 @@ class Workspace:
         files = {name: file for name, file in files.items() if name not in deleted}
         self._on_disk = (self._on_disk | listing.files.keys()) - deleted
         folders = await self._scan_folders(dot)
-        has_edits = files != self.state.by_name
-        if has_edits or folders != dict(self.state.folders):
-            changed_at = now if has_edits else self.state.time
-            state = await asyncio.to_thread(self.state.advance, files.values(), dot, changed_at)
-            await self._set_state(state.with_folders(folders).with_run_marks(self._unrecorded_marks))
+        known = self.state.by_name
+        changed = {name for name in files.keys() | known.keys() if files.get(name) != known.get(name)}
+        if changed or folders != dict(self.state.folders):
+            state = await asyncio.to_thread(self.state.advance, files.values(), dot, self.state.time)
+            state = state.with_folders(folders).with_run_marks(self._unrecorded_marks)
+            # Merely running old code must not make it look newer than what she has submitted elsewhere.
+            if changed - state.output_names(self.row.content):
+                state = replace(state, time=now)
+            await self._set_state(state)
         self._changes_recorded = noticed
 
     async def _find_deleted(self, listing: FolderListing) -> set[str]:

@@ -19,6 +19,7 @@ from PySide6.QtGui import (
 )
 from PySide6.QtWidgets import QPlainTextEdit, QTextEdit
 
+from lms_desktop.client.workspaces.buffers import is_editable_size
 from lms_desktop.documents.preview.content import PlainText
 from lms_desktop.i18n import N_, _
 from lms_desktop.views.viewer.text_view import TAB_WIDTH, TOKEN_ROLES, TextView
@@ -45,11 +46,14 @@ _MODIFIER_KEYS = (Qt.Key.Key_Shift, Qt.Key.Key_Control, Qt.Key.Key_Alt, Qt.Key.K
 class CodeEditor(TextView):
     """Edits one file, and emits `edited(text)` when the user has changed it.
 
+    It emits `refused` instead if the file would become too large to open again, and keeps its text.
+
     Tab indents, but moves the focus after Esc, and also if Tab has just brought the focus here. So it never
     traps someone who uses only the keyboard (WCAG 2.1.2).
     """
 
     edited = Signal(str)
+    refused = Signal()
 
     def __init__(self, name: str, text: str) -> None:
         super().__init__("code", PlainText(text))
@@ -116,10 +120,16 @@ class CodeEditor(TextView):
         self._mark_lines()
 
     def _report_edit(self) -> None:
-        if (code := self.code) != self._reported:  # Qt also reports new colours as a change.
-            self._reported = code
-            self.clear_error()
-            self.edited.emit(code)
+        code = self.code
+        if code == self._reported:  # Qt also reports new colours as a change.
+            return
+        if not is_editable_size(code):
+            self.show_text(self._reported)
+            self.refused.emit()
+            return
+        self._reported = code
+        self.clear_error()
+        self.edited.emit(code)
 
     def _mark_lines(self) -> None:
         selections = []
@@ -135,7 +145,11 @@ class CodeEditor(TextView):
         self.setExtraSelections(selections)
 
     def insertFromMimeData(self, source: QMimeData) -> None:
-        self.insertPlainText(_LINE_BREAKS.sub("\n", source.text()))
+        text = _LINE_BREAKS.sub("\n", source.text())
+        if not is_editable_size(text):  # Inserting megabytes, only to remove them, would freeze the window.
+            self.refused.emit()
+            return
+        self.insertPlainText(text)
         self.ensureCursorVisible()
 
     def focusInEvent(self, event: QFocusEvent) -> None:

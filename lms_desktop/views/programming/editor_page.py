@@ -33,6 +33,7 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.notice_area import ContentWithNotices
 
 _MAX_PROGRAM_NAME_PX = 130  # on the Run button, which shares a row with four others
+_FOOTER_HEIGHT_PX = 26
 WIDE_SIDE_SHARE = 0.42  # of the width, for a tab that needs more room than the instructions
 
 
@@ -50,6 +51,8 @@ class EditorPage(Page):
         ("Ctrl+R", N_("Run")),
         ("Ctrl+T", N_("Run tests")),
         ("Ctrl+F2", N_("Stop the program")),
+        ("Ctrl+F", N_("Find in document")),
+        ("Ctrl++ / Ctrl+- / Ctrl+0", N_("Zoom")),
         ("Ctrl+Z / Ctrl+Shift+Z", N_("Undo or redo")),
         ("Tab / Shift+Tab", N_("Indent or unindent")),
         (N_("Esc, Tab"), N_("Leave the editor")),
@@ -64,6 +67,8 @@ class EditorPage(Page):
         self.results.files_bar.files_changed.connect(
             lambda deleted: self.tasks.start(self.source.follow_run(deleted))
         )
+        for view in self.results.text_views:
+            self.source.zoom.add_view(view)
         self.source.shown.connect(self._name_program)
         self.results.running_changed.connect(self._on_running_changed)
         self.side = named(QTabWidget(tabBarAutoHide=True, documentMode=True), "code.side", _("Side panel"))
@@ -108,7 +113,8 @@ class EditorPage(Page):
         more = attach_menu(icon_button("more", "code.more", _("More file actions")), "code", entries)
         running = (self._run, self._stop, self.test_button)
         toolbar = wrap_layout(hbox(self.source.chooser, more, None, *running, *actions, gap=6))
-        footer = hbox(ElidedLabel(_(LEAVING_HINT), "small"), None, self._position, self.saving, gap=16)
+        hint = ElidedLabel(_(LEAVING_HINT), "small")
+        footer = hbox(hint, None, self._position, self.saving, self._build_view_tools(), gap=16)
         writing = wrap_layout(vbox(toolbar, self.source, footer, gap=4, stretch=1))
         work = make_splitter(
             "code.rows", _("Code and output"), writing, self.results, sizes=[640, 360], gap=8
@@ -147,6 +153,13 @@ class EditorPage(Page):
         if self.tutor is not None:
             self.tutor.close_page()
         super().close_page()
+
+    def _build_view_tools(self) -> QWidget:
+        find = icon_button("search", "code.find", _("Find in this document (Ctrl+F)"), self.source.find_text)
+        tools = (find, *self.source.zoom.create_controls("code", self))
+        for tool in tools:
+            tool.setFixedHeight(_FOOTER_HEIGHT_PX)
+        return wrap_layout(hbox(*tools, gap=2))
 
     def show_beside(self, widget: QWidget, title: str) -> None:
         """Bring a widget to the front of the side column, in a tab of its own, and give it room."""

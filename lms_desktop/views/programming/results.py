@@ -68,9 +68,9 @@ class CaseResultsView(QWidget):
         self._expected = OutputView(f"{area}.expected", _("Expected output"))
         self._actual = OutputView(f"{area}.actual", _("Actual output"))
         self.details = OutputView(f"{area}.message", _("Details"))
-        self._views = (self._input, self._expected, self._actual, self.details)
-        *fields, self._details_field = (form_field(view.accessibleName(), view) for view in self._views)
-        for view in self._views:
+        self.views = (self._input, self._expected, self._actual, self.details)
+        *fields, self._details_field = (form_field(view.accessibleName(), view) for view in self.views)
+        for view in self.views:
             view.setMinimumSize(60, 40)
         fields[0].setMaximumWidth(160)
         comparison = hbox(*fields)
@@ -94,7 +94,7 @@ class CaseResultsView(QWidget):
         self._show(self.table.selected_row())
 
     def _show(self, result: CaseResult | None) -> None:
-        for view in self._views:
+        for view in self.views:
             view.clear()
         is_unit = result is not None and result.case.kind is CaseKind.UNIT
         has_crashed = result is not None and result.status is CaseStatus.ERROR
@@ -112,7 +112,7 @@ class CaseResultsView(QWidget):
                     expected = sorted(expected)
                     actual = sorted(actual)
                 self._show_diff(expected, actual, result.passed)
-        for view in self._views:
+        for view in self.views:
             view.moveCursor(QTextCursor.MoveOperation.Start)
 
     def _show_diff(self, expected: list[str], actual: list[str], passed: bool) -> None:

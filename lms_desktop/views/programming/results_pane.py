@@ -71,7 +71,7 @@ class ResultsPane(QWidget):
         self._stack = QStackedWidget()
         self._stack.addWidget(self._run_view)
         self._stack.addWidget(self._results)
-        self.output = self._console.output
+        self.text_views = (self._console.output, self._console.input, *self._results.views)
         self.files_bar = RunFilesBar(page)
         self.setLayout(vbox(self._status, self._stack, self.files_bar, gap=6, stretch=1))
         self._ask.hide()
@@ -136,7 +136,8 @@ class ResultsPane(QWidget):
             spoken = [_("Line {number}").format(number=line), *spoken[-1:]]
         if outcome is RunOutcome.ERROR:
             spoken += filter(None, [write_meaning(output, self._console.errors)])
-            output.moveCursor(QTextCursor.MoveOperation.End)
+        self.layout().activate()  # The line about files takes its room from the end of the output.
+        output.moveCursor(QTextCursor.MoveOperation.End)
         announce(self, f"{self._status.text()} {', '.join(spoken)}")
 
     async def _test(self, project: CodeProject) -> None:

@@ -8,10 +8,13 @@ from PySide6.QtWidgets import QStackedWidget, QWidget
 from lms_desktop.assessment.code_tests import is_program
 from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
 from lms_desktop.client.programming.projects import CodeProject
+from lms_desktop.client.workspaces.buffers import describe_size_limit
 from lms_desktop.i18n import _
 from lms_desktop.views.programming.code_editor import CodeEditor
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.viewer.file_actions import show_folder
+from lms_desktop.views.viewer.find_bar import TextFindBar
+from lms_desktop.views.viewer.font_zoom import FontZoom
 from lms_desktop.views.widgets.common import EmptyState, button, vbox
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
@@ -42,6 +45,8 @@ class SourcePane(QWidget):
         self.project: CodeProject
         self._page = page
         self._editors: dict[str, CodeEditor] = {}
+        self._find_bars: dict[str, TextFindBar] = {}
+        self.zoom = FontZoom()
         self.chooser = DropDown("code.file", _("File"))
         self.chooser.elide_to(8)
         self.chooser.textActivated.connect(lambda name: page.tasks.start(self.show_file(name), key="file"))
@@ -49,7 +54,8 @@ class SourcePane(QWidget):
         self._refusal = EmptyState("file", "", " ", self._open_folder)
         self._stack = QStackedWidget()
         self._stack.addWidget(self._refusal)
-        self.setLayout(vbox(self._stack))
+        self._column = vbox(self._stack, gap=4, stretch=0)
+        self.setLayout(self._column)
 
     @property
     def editor(self) -> CodeEditor | None:
@@ -60,6 +66,11 @@ class SourcePane(QWidget):
     def focus_editor(self) -> None:
         """Let the student go on typing."""
         (self.editor or self.chooser).setFocus()
+
+    def find_text(self) -> None:
+        """Open the search bar of the file that is shown."""
+        if self.editor is not None:
+            self._find_bars[self.name].open_bar()
 
     async def show_file(self, name: str, *, keeps_program: bool = False) -> None:
         """Show a file as it is on disk now, or as the student has just changed it here.
@@ -110,10 +121,21 @@ class SourcePane(QWidget):
                 self._add_editor(name, content)
             self._editors[name].show_text(content)
             self._stack.setCurrentWidget(self._editors[name])
+        if name != self.name:
+            self._hand_over_search(name)
         self.name = name
         self._list_files()
         self.shown.emit()
         self.moved.emit()
+
+    def _hand_over_search(self, name: str) -> None:
+        """Close the search in the file that was shown, and keep its words for the next one."""
+        if (old := self._find_bars.get(self.name)) is None:
+            return
+        old.hide()
+        if (new := self._find_bars.get(name)) is not None:
+            with QSignalBlocker(new.field):
+                new.field.setText(old.field.text())
 
     def _add_editor(self, name: str, text: str) -> None:
         def on_edited(text: str) -> None:
@@ -123,8 +145,15 @@ class SourcePane(QWidget):
         editor = CodeEditor(name, text)
         editor.edited.connect(on_edited)
         editor.cursorPositionChanged.connect(self.moved)
+        editor.refused.connect(self._report_refusal)
         self._editors[name] = editor
         self._stack.addWidget(editor)
+        self.zoom.add_view(editor)
+        self._find_bars[name] = TextFindBar("code", editor)
+        self._column.insertWidget(0, self._find_bars[name])
+
+    def _report_refusal(self) -> None:
+        self._page.messages.warning(_("That would make the file too large."), hint=describe_size_limit())
 
     def _list_files(self) -> None:
         names = sorted({self.name, *self.project.names})
@@ -169,3 +198,4 @@ class SourcePane(QWidget):
         if (editor := self._editors.pop(name, None)) is not None:
             self._stack.removeWidget(editor)
             editor.deleteLater()
+            self._find_bars.pop(name).deleteLater()

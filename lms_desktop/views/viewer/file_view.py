@@ -4,7 +4,6 @@ import asyncio
 import hashlib
 from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass
-from functools import partial
 from typing import Any
 
 from PySide6.QtCore import Signal
@@ -38,6 +37,7 @@ from lms_desktop.views.viewer.archive_view import ArchiveView
 from lms_desktop.views.viewer.csv_view import CsvView
 from lms_desktop.views.viewer.file_actions import Siblings
 from lms_desktop.views.viewer.find_bar import TextFindBar
+from lms_desktop.views.viewer.font_zoom import FontZoom
 from lms_desktop.views.viewer.media_view import MediaView, name_subtitles
 from lms_desktop.views.viewer.pdf_viewer import PROBLEM_MESSAGES, PdfViewer
 from lms_desktop.views.viewer.photo_pages import PhotoPages
@@ -59,7 +59,6 @@ from lms_desktop.views.widgets.lists import list_overflow, move_to_overflow
 from lms_desktop.views.widgets.tasks import LatestTask, TaskScope
 
 MAX_EXTRACTED_FILES = 2_000  # per archive, when opening a file in another program
-MIN_FONT_PT = 5.0
 PROSE_SCALE = 1.2
 
 
@@ -115,7 +114,7 @@ class FileView(QWidget):
         self._prerender_task = LatestTask(self)
         self._preloaded: tuple[bytes, asyncio.Task[tuple[PreviewDocument, OpenResult]]] | None = None
         self._archive: ArchiveListing | None = None  # set while its listing is displayed
-        self._font_offset_pt = 0
+        self._zoom = FontZoom()
         self._has_overflow_menu = False
         self._shows_source = False  # of HTML and Markdown files; carries over to the next file
         self._tools = wrap_layout(hbox(*tools, gap=2))
@@ -420,30 +419,12 @@ class FileView(QWidget):
 
     def _add_zoom_controls(self, view: QWidget, tools: QWidget) -> None:
         """Add buttons and shortcuts for the font size, which carries over to the next file."""
-        font = view.font()
-        default_pt = font.pointSizeF() * (PROSE_SCALE if isinstance(view, ProseView) else 1)
-
-        def zoom(step: int) -> None:
-            self._font_offset_pt = step and self._font_offset_pt + step
-            resize()
-
-        def resize() -> None:
-            font.setPointSizeF(max(default_pt + self._font_offset_pt, MIN_FONT_PT))
-            view.setFont(font)
-
-        resize()
-        for name, symbol, text, keys, step in (
-            ("smaller", "minus", _("Zoom out (Ctrl+-)"), ("Ctrl+-",), -1),
-            ("larger", "plus", _("Zoom in (Ctrl++)"), ("Ctrl++", "Ctrl+="), 1),
-            ("usual", "fit-width", _("Reset zoom (Ctrl+0)"), ("Ctrl+0",), 0),
-        ):
-            callback = partial(zoom, step)
-            zoom_button = icon_button(symbol, f"{self._area}.{name}", text, callback)
+        self._zoom.add_view(view, PROSE_SCALE if isinstance(view, ProseView) else 1)
+        smaller, larger, usual = self._zoom.create_controls(self._area, view)
+        for zoom_button in (smaller, larger, usual):
             tools.layout().addWidget(zoom_button)
-            if self._has_overflow_menu and step == 0:
-                move_to_overflow(zoom_button)
-            for key in keys:
-                shortcut(view, key, callback)
+        if self._has_overflow_menu:
+            move_to_overflow(usual)
 
     def _switch_to(self, panel: QWidget, view: QWidget, tools_slot: QWidget) -> None:
         """Replace the current panel, moving the shared tools and the keyboard focus to the new one."""

@@ -101,10 +101,12 @@ class TextFindBar(_FindBar):
         shortcut(view, "Ctrl+F", self.open_bar)
 
     def search(self, query: str) -> None:
-        if query:
-            cursor = self._view.textCursor()
-            cursor.setPosition(cursor.selectionStart())  # stay on the current match while it still matches
-            self._view.setTextCursor(cursor)
+        if not query:  # Closing the bar leaves the current match selected.
+            self.set_status("")
+            return
+        cursor = self._view.textCursor()
+        cursor.setPosition(cursor.selectionStart())  # stay on the current match while it still matches
+        self._view.setTextCursor(cursor)
         self.step_match(1)
 
     def step_match(self, step: int) -> None:

@@ -2,7 +2,7 @@
 
 import asyncio
 from pathlib import Path
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, patch
 
 import pytest
 
@@ -19,7 +19,7 @@ from lms_desktop.client.workspaces import storage
 from lms_desktop.client.workspaces.import_export import prepare_workspace_submission
 from lms_desktop.client.workspaces.manager import WorkspaceManager
 from lms_desktop.client.workspaces.workspace import Workspace
-from tests.e2e.lab import Classroom
+from tests.e2e.lab import DAY_MS, Classroom
 from tests.e2e.workspaces.computers import Computers, set_up_computers
 from tests.support.async_tests import async_test
 from tests.support.courses.runs import APPEND, HeadlessEditor
@@ -105,6 +105,19 @@ async def test_collected_work_is_autograded_afresh_and_a_run_is_no_new_work(comp
     await editor.run()
     await workspace.sync(wait_s=10)
     assert (await computers.preview()).skip_reason == "Already collected"
+
+
+@async_test
+async def test_a_run_after_the_due_date_does_not_make_saved_work_late(computers: Computers) -> None:
+    workspace = await computers.open("1")
+    await save(workspace, {"main.py": APPEND}, checkpoint=True)
+    # A later clock also dates the autosaves later, so only the checkpoint is in time.
+    with patch.object(computers.room.instructor, "now_ms", return_value=workspace.row.content.due + DAY_MS):
+        await edit(workspace).run()
+        await workspace.sync(wait_s=10)
+        work = await computers.preview()
+    assert "scores.txt" in [file.entry.name for file in work.files]
+    assert work.note == ""
 
 
 @async_test

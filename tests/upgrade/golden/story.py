@@ -75,6 +75,8 @@ from lms_desktop.client.machines import gpu_hosts, machines, setup
 from lms_desktop.client.messages import sending, threads
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.people import people, recovery_kit
+from lms_desktop.client.programming.projects import WorkspaceProject
+from lms_desktop.client.programming.run_plan import FileWrite, RunPlan
 from lms_desktop.client.quizzes import proctoring, publishing, timing
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
@@ -735,7 +737,11 @@ class Story:
             staff, (), self.course, NO_DUE_DATE, submit_file
         )
         for student in (mia, self.yusuf):
-            await start_workspace(student, program)
+            workspace = await start_workspace(student, program)
+            if student.rules_version >= 4:
+                scores = FileWrite("scores.txt", None, b"7", is_output=True)
+                await WorkspaceProject(workspace).write(RunPlan([scores]))
+                await workspace.sync(checkpoint=True)
         if staff.rules_version >= 4:
             await self._collect_and_score(program)
         await records.save_record(

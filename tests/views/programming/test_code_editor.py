@@ -1,11 +1,12 @@
 """The keys of the code editor."""
 
 import pytest
-from PySide6.QtCore import Qt
+from PySide6.QtCore import QMimeData, Qt
 from PySide6.QtGui import QTextCursor
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QPushButton
 
+from lms_desktop.client.workspaces.buffers import MAX_EDITABLE_BYTES, read_editable
 from lms_desktop.views.programming.code_editor import CodeEditor
 from lms_desktop.views.widgets.common import vbox, wrap_layout
 
@@ -80,3 +81,17 @@ def test_tab_never_traps_the_keyboard(run):
     assert press(Qt.Key.Key_Home, Qt.Key.Key_Escape, Qt.Key.Key_Tab) is after
     assert editor.code == "    "
     window.close()
+
+
+def test_an_edit_that_would_make_the_file_too_large_to_open_is_refused():
+    text = "é\n" * (MAX_EDITABLE_BYTES // 3)
+    editor = CodeEditor("data.txt", text)
+    pasted = QMimeData()
+    pasted.setText("12345")
+    editor.insertFromMimeData(pasted)
+    assert editor.code == text
+    refusals = []
+    editor.refused.connect(lambda: refusals.append(True))
+    QTest.keyClicks(editor, "abc")
+    assert (editor.code, refusals) == (f"ab{text}", [True])
+    assert read_editable("data.txt", editor.code.replace("\n", "\r\n").encode("utf-16")).text == editor.code
