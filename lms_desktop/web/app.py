@@ -22,8 +22,6 @@ from lms_desktop.client.errors import (
 from lms_desktop.client.formatting import now_ms, set_cluster_clock_offset
 from lms_desktop.client.home_access.devices import open_device_session
 from lms_desktop.client.home_access.gateway_client import GatewayClient, OpenSocket, is_outage, pair_device
-from lms_desktop.client.lessons.own_answer import OwnPollAnswer
-from lms_desktop.client.lessons.steps import Poll
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.local_marks import keep_marks_in
 from lms_desktop.i18n import _
@@ -35,6 +33,7 @@ from lms_desktop.trust.primitives import EncryptionKey
 from lms_desktop.web.answers import BrowserAnswers
 from lms_desktop.web.elements import Element
 from lms_desktop.web.file_cache import FileCache, FileListing, WorkStorage
+from lms_desktop.web.lesson import FollowedLesson
 from lms_desktop.web.locked_work import LockedWork
 from lms_desktop.web.photos import PhotoEditor
 from lms_desktop.web.read_marks import BrowserMarks
@@ -109,9 +108,7 @@ class App:
         self.prefetch_lock = asyncio.Lock()
         self.new_replies: dict[int, float] = {}
         """When each reply in a discussion was last shown as unread, in monotonic seconds."""
-        self.poll_answer: OwnPollAnswer | None = None
-        self.hidden_poll: Poll | None = None
-        """The revealed poll that the student has dismissed."""
+        self.lesson = FollowedLesson(lambda: self.emit("lesson"))
         self.photos = photos
         self.install_library = install_library
         self.scans: dict[bytes, bytes] = {}
@@ -428,7 +425,7 @@ class App:
         self._link = None
         self._session = None
         self.scans.clear()
-        self.poll_answer = None
+        self.lesson.clear()
         if self._syncing is not None:
             self._syncing.cancel()
         if session is not None:

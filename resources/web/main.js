@@ -254,7 +254,7 @@ function showScreen() {
   render(byId("navigation"), !blocked && part("shell.navigation", {}));
   const blockedArgs = status.state === "unpaired" ? { message } : { message, ...args };
   render(byId("screen"), blocked ? part(blocked, blockedArgs) : part("shell.show", args, "changed"));
-  render(byId("lesson"), status.state === "online" && part("lesson.bar", {}, "changed"));
+  render(byId("lesson"), !blocked && status.state !== "connecting" && part("lesson.follow", {}, "changed"));
   showAge();
 }
 
@@ -395,7 +395,7 @@ addEventListener("hashchange", ({ newURL }) => {
   isLinkUnexplained ||= newURL.includes("#pair=");
   showScreen();
 });
-for (const event of ["changed", "uploads", "files", "tutor", "question", "answer", "resumed"]) {
+for (const event of ["changed", "uploads", "files", "tutor", "question", "answer", "lesson", "resumed"]) {
   subscribe(event, () => refresh(event));
 }
 subscribe("status", (current) => {

@@ -11,13 +11,21 @@ from lms_desktop.school.lessons import ANSWER_TOPIC
 from lms_desktop.web.elements import call, h
 from tests.support.async_tests import async_test
 from tests.support.courses.lessons import count_poll, open_poll
+from tests.support.polling import eventually
 from tests.web.phone import paired_phone
 from tests.web.tab import Tab
 
 
 async def show_bar(tab):
-    tab.root = h("div", await tab.run(call("lesson.bar")))
-    return tab.root.text
+    tab.root = h("div", await tab.run(call("lesson.follow")))
+    return await tab.refresh()
+
+
+async def wait_until_sent(tab):
+    async def is_sent():
+        return "Answer sent" in await show_bar(tab)
+
+    await eventually(is_sent)
 
 
 @async_test
@@ -30,16 +38,18 @@ async def test_a_student_answers_with_one_tap_and_sees_the_key_after_reveal(clas
         first = await open_poll(phone.student)
         await show_bar(tab)
         await tab.press("<b>Merge</b>")
-        assert "Answer sent" in await show_bar(tab)
+        await wait_until_sent(tab)
         assert (await count_poll(teacher, first)).result.totals.options == (0, 1)
         await teaching.reveal(teacher, first)
+        await tab.press("Heap")  # before the page has heard of Reveal
+        assert "your earlier answer counts. Correct" in await show_bar(tab)
         with pytest.raises(InvalidInputError):
             await tab.press("Heap")
-        assert "Correct" in await show_bar(tab)
 
         await teaching.ask(teacher, classroom.course, number_question("Half of 3?", "1.5"))
         await show_bar(tab)
         await tab.press("Send", text="3/2")
+        await wait_until_sent(tab)
         second = await open_poll(phone.student)
         assert (await count_poll(teacher, second)).result.totals.correct == 1
 
