@@ -3,8 +3,10 @@
 from dataclasses import replace
 
 from lms_desktop.client.programming.tutor import ProgramQuestion
+from lms_desktop.i18n import _
 from lms_desktop.views.chat.tutor_chat import TutorChatPage
 from lms_desktop.views.screen.page import PageContext, Route
+from lms_desktop.views.widgets.common import named
 
 
 class SideChatPage(TutorChatPage):
@@ -18,6 +20,7 @@ class SideChatPage(TutorChatPage):
     def __init__(self, context: PageContext, route: Route) -> None:
         assignment_id, question = route.item
         super().__init__(context, replace(route, item=assignment_id))
+        named(self, "code.tutor", _("Tutor"))
         self.loaded.connect(lambda: self._ask_about(question))
 
     def _ask_about(self, question: ProgramQuestion) -> None:

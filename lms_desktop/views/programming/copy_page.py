@@ -18,7 +18,7 @@ from lms_desktop.views.programming.examples import ExamplesView
 from lms_desktop.views.programming.task_view import TaskView
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions
-from lms_desktop.views.widgets.common import Banner, MenuEntry, button, relabel
+from lms_desktop.views.widgets.common import Banner, MenuEntry, button, named, relabel
 from lms_desktop.views.widgets.dialogs import PROJECTOR_KEY, Dialog
 
 MAX_SCRATCH_COPIES: Final = 20
@@ -155,7 +155,7 @@ class ValidationDialog(Dialog):
         self.finished.connect(lambda _result: self.page.close_page())
 
     def _open(self, route: Route) -> CopyPage:
-        page = CopyPage(self._context, route)
+        page = named(CopyPage(self._context, route), "validation.editor", route.title)
         page.project_button.hide()
         page.setMinimumHeight(min(DIALOG_EDITOR_HEIGHT, self._available_size().height() * 3 // 4))
         page.redirected.connect(self._restart)

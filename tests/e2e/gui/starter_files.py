@@ -121,6 +121,8 @@ class StarterFileScenario:
         """The student opens the starter file, edits it externally and submits it."""
         mia = await self.open_as("mia")
         await mia.click_row(lesson.title)
+        if lesson.name.endswith(".py"):  # It opens in the editor.
+            await mia.click("code.details")
         copy = await open_workspace(mia) / lesson.name
         assert copy.read_bytes() == lesson.starter
         copy.write_bytes(lesson.submitted)

@@ -136,7 +136,7 @@ def test_restricted_assignment_excludes_other_files(open_app, tmp_path: Path) ->
         (tmp_path / name).write_bytes(b"12345")
     zofia: Actor = open_app("B").sign_in("zofia")
     zofia.window.shell.navigate(Route("assignment", row.assignment))
-    zofia.settle()
+    zofia.press("code.details")
     zofia.page.submit_panel.selection.add_files([tmp_path / "notes.txt"])
     zofia.wait_for_text("This file is not allowed for this assignment (notes.txt). Allowed files: loops.py.")
     zofia.page.submit_panel.selection.add_files([tmp_path])
