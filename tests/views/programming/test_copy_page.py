@@ -15,12 +15,14 @@ from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rubrics.rubrics import set_names_hidden
 from lms_desktop.client.programming.copies import choose_nameless_paths
 from lms_desktop.client.programming.projects import TemporaryCopy
+from lms_desktop.client.tutor.tutor_settings import list_settings, update_setting
 from lms_desktop.client.workspaces.import_export import read_files
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.demo.content.programming import STARTER, publish_programming
 from lms_desktop.school.courses.assignments import RequiredFile
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.tutor.tutor import TutorMode
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import submit_file
 from tests.views.accessibility import find_accessibility_problems
@@ -244,3 +246,19 @@ def test_a_teacher_types_a_program_for_the_class_and_adds_one_to_the_course(grad
     grader.settle()
     assert grader.page.editor._settings.asks_for_program
     assert grader.page.work.content.required_files == (RequiredFile(("*.py",)),)
+
+
+def test_the_tutor_beside_the_code_obeys_the_assignments_setting(open_app, scenario, assignment, run) -> None:
+    room = scenario.classroom
+    settings = run(list_settings(room.instructor, course=room.course))
+    setting = next(each for each in settings if each.assignment == assignment)
+    run(update_setting(room.instructor, setting=setting, mode=TutorMode.OFF))
+    mia = open_app("A").sign_in("mia")
+    go(mia, Route("code", assignment))
+    replace_code(mia, "print(total)")
+    mia.press("code.run")
+    mia.press("code.ask")
+    mia.wait_for_text("The tutor is turned off.")
+    assert "NameError" in mia.find("ask.attachment").toPlainText()  # ready for Ask the instructor
+    assert not mia.page.context.tutor_chats[room.course, assignment].states
+    assert find_accessibility_problems(mia.page) == []
