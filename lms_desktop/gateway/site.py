@@ -3,8 +3,8 @@
 The page runs this installation's own modules. `python.bin` concatenates them with their dependencies and the
 standard library, and `python.json` lists their paths and sizes. They are bytecode if `precompile` can run,
 and otherwise sources. `languages/` has such a pair for each language's catalogue and locale data, so that a
-device downloads only its own. `optional/` has one for chardet, which a device downloads when it first shows a
-file that is not Unicode. Installers contain a finished site.
+device downloads only its own. `optional/` has one for each library that a device downloads when it first
+needs it: practice, and chardet for files that are not Unicode. Installers contain a finished site.
 """
 
 import base64
@@ -42,12 +42,23 @@ _LAB_ONLY: Final = re.compile(r"(_resources|backup|cli|demo|doctor|gateway|impor
 _LIBRARIES: Final = (
     "babel",
     "chardet",
+    "fsrs",
     "markdown-it-py",
     "mdurl",
     "natsort",
     "pathspec",
+    "typing-extensions",
     "tzdata",
 )
+_OPTIONAL: Final = {
+    "chardet": re.compile("chardet"),
+    "lms_desktop.web.practice": re.compile(
+        r"fsrs|typing_extensions"
+        r"|lms_desktop/(assessment/walkthrough|client/grading/student/item_labels"
+        r"|client/tutor/(mastery|practice_|reviews)|web/practice/|web/screens/practice_)"
+    ),
+}
+"""Matches the start of the paths in each optional library, which is named after one of its modules."""
 _RESOURCES: Final = ("locales.tsv", "translations/*/*/messages.mo", "tutor/*.txt", "words.txt")
 _MESSAGES: Final = {
     "loading": N_("Loading ... The first visit takes longer."),
@@ -72,10 +83,10 @@ _MESSAGES: Final = {
 """The messages that the page's JavaScript shows before Python has started, or if it cannot start."""
 _MIN_COMPRESSED_BYTES: Final = 50_000
 _STDLIB: Final = "vendor/python_stdlib.zip"
-_PROGRAM: Final = "from lms_desktop.web.browser import preload; preload('fr')"
+_PROGRAM: Final = "from lms_desktop.web.browser import preload; preload('fr'); import fsrs"
 """The program that is run to find which modules to precompile.
 
-It imports what every visit needs, and what a translated page needs.
+It imports what every visit needs, and what a translated page and practice need.
 """
 _NEVER_IMPORTED_LATER: Final = re.compile(
     r"python/(lms_desktop|babel/messages"
@@ -94,7 +105,8 @@ def content_security_policy(gateway_url: str = "") -> str:
     """Return the page's policy. `gateway_url` is the gateway's origin, if another host serves the page."""
     sources = f"'self' {gateway_url.replace('http', 'ws', 1)}".strip()
     return (
-        "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; img-src 'self' blob:; "
+        "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; "
+        "img-src 'self' blob: data:; "
         f"media-src blob:; connect-src {sources}; worker-src 'self'; manifest-src 'self'; base-uri 'none'; "
         "font-src 'self'; form-action 'none'"
     )
@@ -223,8 +235,9 @@ def _brotli_copies(files: Files, precompiler: Precompiler) -> Files:
 
 
 def _bundle_name(path: str) -> str:
-    if path.startswith("python/chardet"):
-        return "optional/chardet"
+    for library, pattern in _OPTIONAL.items():
+        if pattern.match(path.removeprefix("python/")):
+            return f"optional/{library}"
     match = re.match(r"python/(?:resources/translations|babel/locale-data)/(\w+)", path)
     language = find_language(match[1]) if match else None
     return "python" if language in (None, SOURCE_LANGUAGE) else f"languages/{language}"

@@ -6,6 +6,7 @@ import hashlib
 import logging
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Final, Literal
 
@@ -36,6 +37,7 @@ from lms_desktop.web.file_cache import FileCache, FileListing, WorkStorage
 from lms_desktop.web.lesson import FollowedLesson
 from lms_desktop.web.locked_work import LockedWork
 from lms_desktop.web.photos import PhotoEditor
+from lms_desktop.web.practice_folder import PracticeFolder
 from lms_desktop.web.read_marks import BrowserMarks
 from lms_desktop.web.revocations import list_revocations, prepare_revocation, revocation_key, send_revocation
 from lms_desktop.web.screen_cache import ScreenCache, WorkVersions
@@ -102,8 +104,10 @@ class App:
         self.prefetched_files: dict[str, FileListing] = {}
         """What this tab has tried to download, by item, so that a full device does not do so repeatedly."""
         storage = WorkStorage(storage, self.files)
-        self.answers = BrowserAnswers(storage, self._owner, self._session_of, lambda: self.emit("answer"))
+        self.answers = BrowserAnswers(storage, self._owner, self.session_of, lambda: self.emit("answer"))
         self.uploads = UploadQueue(storage, folder, self._owner, self.session, self.emit, self._on_accepted)
+        self.route = ""
+        """The route of the screen that was last built, or "" if that failed."""
         self.is_course_rtl = False  # for the open screen, whose parts load separately
         self.prefetch_lock = asyncio.Lock()
         self.new_replies: dict[int, float] = {}
@@ -121,6 +125,7 @@ class App:
         self._origin = origin
         self._storage = storage
         self._locked_work = LockedWork(storage)
+        self._practice_folders: dict[str, PracticeFolder] = {}
         self._folder = folder
         self._on_event = on_event
         self._secret = b""
@@ -171,7 +176,8 @@ class App:
         self._wake.set()
         raise (self._problem or _unpaired_error()).with_traceback(None)
 
-    async def _session_of(self, owner: str) -> Session:
+    async def session_of(self, owner: str) -> Session:
+        """Like `session`, but raise `SignInError` if the device is now somebody else's."""
         session = await self.session()
         if _owner_of(session) != owner:
             raise _unpaired_error()
@@ -202,6 +208,7 @@ class App:
             owned = await self._storage.names(device.owner) if device.owner else []
             await self._storage.write(dict.fromkeys([_DEVICE_KEY, *owned]))
             await self._clear_copies()
+            self._practice_folders.pop(device.owner, None)
             if self._session is not None:  # The device may have been too full for it until now.
                 await prepare_revocation(self._storage, self._session, DeviceKey(self._secret).public)
             self._pairing_error = None
@@ -241,6 +248,8 @@ class App:
 
     async def _clear_copies(self) -> None:
         self.prefetched_files.clear()
+        for folder in self._practice_folders.values():
+            folder.cache.clear()
         await self.files.clear()
         await self.screens.clear()
 
@@ -249,6 +258,21 @@ class App:
             return (await self._read_device()).secret == self._secret and not _ends_access(self._problem)
         except ClientError:
             return False
+
+    async def practice_folder(self) -> PracticeFolder:
+        """Return the paired student's practice, even offline. Raises `ClientError` unless she has access."""
+        owner = await self._owner()
+        await self._require_access(owner)
+        if owner not in self._practice_folders:
+            require_access = partial(self._require_access, owner)
+            self._practice_folders[owner] = PracticeFolder(self._storage, owner, require_access)
+        return self._practice_folders[owner]
+
+    async def _require_access(self, owner: str) -> None:
+        if self._problem is not None and _ends_access(self._problem):
+            raise self._problem.with_traceback(None)
+        if (await self._read_device()).owner != owner:  # Another tab has removed the device.
+            raise _unpaired_error()
 
     async def load_autosave(self, name: str) -> str:
         """Return the text saved under `name`, or ""."""

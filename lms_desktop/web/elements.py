@@ -53,12 +53,14 @@ class Effect(Struct):
         go: A link to follow.
         fields: New values for text fields, by element ID.
         download: The name and content of a file to save.
+        refresh: The event whose parts are loaded again. The default is the whole screen's.
     """
 
     message: str = ""
     go: str = ""
     fields: dict[str, str] = field(default_factory=dict)
     download: tuple[str, bytes] | None = None
+    refresh: str = "changed"
 
 
 type Content = Element | str | bool | Iterable[Content] | None

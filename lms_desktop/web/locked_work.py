@@ -19,7 +19,7 @@ _OWNED_KEY: Final = re.compile(r"([0-9a-f]+-\d+/)(.+)")
 _LOCKED: Final = "locked/"
 _RECIPIENTS: Final = "recipients"
 _NEVER_LOCKED: Final = (_LOCKED, _RECIPIENTS, "stamp")
-_WORK: Final = ("answer/", "draft/", "upload/", "selection/", "arrival/")
+_WORK: Final = ("answer/", "draft/", "upload/", "selection/", "arrival/", "practice/unsent/")
 
 
 class LockedWork:

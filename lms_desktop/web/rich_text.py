@@ -6,7 +6,7 @@ The tree is built from scratch with allow-listed tags and attributes, and the br
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from html.parser import HTMLParser
 from typing import Final
 from xml.etree import ElementTree
@@ -50,6 +50,9 @@ _CLOSES: Final = {
 }
 _EXTERNAL_URL: Final = re.compile(r"(https?://|mailto:)\S{1,2000}", re.IGNORECASE)
 
+type Pictures = Mapping[str, Mapping[str, object]]
+"""The attributes that give an `img` its content, by the name that a text uses."""
+
 
 def render_content(text: str, course: int = 0, files: str = "") -> Element:
     """Render a page, instructions or an announcement.
@@ -71,9 +74,9 @@ def render_message(text: str) -> Element:
     return _render(markdown_to_html(text[:MAX_CHARS], is_message=True), len(text), 0, "")
 
 
-def render_item(text: str) -> Element:
-    """Render a question, an option or their feedback. Pictures are replaced by their descriptions."""
-    return _render(item_html(text[:MAX_CHARS]), len(text), 0, "")
+def render_item(text: str, pictures: Pictures | None = None) -> Element:
+    """Render a question, an option or their feedback. Other images than `pictures` become descriptions."""
+    return _render(item_html(text[:MAX_CHARS]), len(text), 0, "", pictures)
 
 
 def external_link(selector: str, url: str, *content: Content) -> Element:
@@ -109,9 +112,9 @@ def truncation_notice() -> Element | None:
     return banner(_("Only the beginning is shown. Open this on a school computer to see all of it."))
 
 
-def _render(html: str, length: int, course: int, files: str) -> Element:
+def _render(html: str, length: int, course: int, files: str, pictures: Pictures | None = None) -> Element:
     parser = _TreeParser(label_roles(html))
-    content = _clean(parser.root, course, files)
+    content = _clean(parser.root, course, files, pictures or {})
     return h("div.prose", content, (parser.is_full or length > MAX_CHARS) and truncation_notice(), dir="auto")
 
 
@@ -176,7 +179,7 @@ def _build_tree(tokens: Sequence[Token]) -> Element:
     return ancestors[0]
 
 
-def _clean(node: Element | str, course: int, files: str) -> Content:
+def _clean(node: Element | str, course: int, files: str, pictures: Pictures) -> Content:
     if isinstance(node, str):
         return node
     tag = node.tag
@@ -187,12 +190,12 @@ def _clean(node: Element | str, course: int, files: str) -> Content:
     if tag in MEDIA_TAGS:
         return h("span.omitted", _("Embedded content is not shown."))
     if tag == "img":
-        return _image(attrs, files)
+        return _image(attrs, files, pictures)
     if tag == "math":
         return _mathml(node)
     if "math" in classes and (tex := TEX.fullmatch(node.text)):
         return _formula(read_tex(tex), attrs.get("data-spoken"))
-    return _rebuild(node, [_clean(child, course, files) for child in node.children], course)
+    return _rebuild(node, [_clean(child, course, files, pictures) for child in node.children], course)
 
 
 def _rebuild(node: Element, children: Content, course: int) -> Content:
@@ -215,11 +218,13 @@ def _rebuild(node: Element, children: Content, course: int) -> Content:
     return h(ALLOWED_TAGS[tag], children, **allowed_attributes(attrs)) if tag in ALLOWED_TAGS else children
 
 
-def _image(attrs: dict[str, str], files: str) -> Element:
+def _image(attrs: dict[str, str], files: str, pictures: Pictures) -> Element:
     url, description, width = (attrs.get(name, "") for name in ("src", "alt", "width"))
+    width = width if re.fullmatch("[0-9]{1,4}", width) else ""
+    if url in pictures:
+        return h("img", alt=description, width=width or None, **pictures[url])
     if not (IMAGE_URL.fullmatch(url) or (files and ":" not in url)):
         return h("span.omitted", description or _("Image"))
-    width = width if re.fullmatch("[0-9]{1,4}", width) else ""
     return h("span", part=call("files.image", url=url, files=files, description=description, width=width))
 
 

@@ -6,6 +6,7 @@
     screen-index                 the version of each assignment that each stored screen shows
     screen/ADDRESS               `screen_cache.ScreenCopy`, of the student who is paired now
     course-file/ITEM/NAME/..     an image, an attachment or a `file_cache.FileListing`, for those screens
+    course-file/practice/..      open practice quizzes and her committed results (`practice.copies`)
     OWNER/answer/ASSIGNMENT/..   copies of a typed answer, each a `LocalAnswer` (`answers`)
     OWNER/draft/NAME             other typed text, in UTF-8, and the answers that 0.5.0 saved
     OWNER/sending/NAME           the latest attempt to send it (`sending`)
@@ -20,6 +21,9 @@
     OWNER/stamp                  `Session.erasure_stamp` from the latest pairing, in decimal
     OWNER/arrival/ASSIGNMENT/..  `trust.receipts.ArrivalReceipt`
     OWNER/marks/NAME             the IDs of the changes that the student has read (`read_marks`)
+    OWNER/practice/round/ROUTE   her place in a round of practice (`practice.device_round`)
+    OWNER/practice/unsent/..     its results, until they have committed (`practice.unsent`)
+    OWNER/practice/clock         how far the school's clock is ahead, in ms
     OWNER/recipients             the public keys to which all this is encrypted when the pairing ends
     OWNER/locked/KEY             OWNER/KEY after that (`locked_work`)
 

@@ -56,7 +56,7 @@ function render(parent, content) {
     const attrs = attrsOf(node);
     if (attrs.file) showFile(node, attrs.file, lifetime(node));
     if (attrs["data-version"]) seenVersions.set(node, attrs["data-version"]);
-    if (attrs["data-reveal"]) node.scrollIntoView({ block: "start" });
+    if (attrs["data-reveal"]) node.scrollIntoView({ block: attrs["data-reveal"] === "nearest" ? "nearest" : "start" });
     if (attrs.part) {
       if (!parts.has(node)) parts.set(node, {});
       load(node);
@@ -295,7 +295,7 @@ async function act(node, values = {}) {
     if (effect.download) saveFile(...effect.download);
     if (effect.go) location.hash = effect.go;
     toast(effect.message);
-    refresh("changed");
+    refresh(effect.refresh ?? "changed");
   } catch (error) {
     if (!signal?.aborted) toast(describe(error), "danger");
   }
@@ -354,7 +354,8 @@ document.addEventListener("input", ({ target }) => {
   const { input } = attrsOf(target);
   if (!input) return;
   keystrokes += 1;
-  const saved = call(input.name, { ...input.args, text: target.value, ...seenOf(target) });
+  const text = target.type === "checkbox" && !target.checked ? "" : target.value;
+  const saved = call(input.name, { ...input.args, text, ...seenOf(target) });
   saved.catch((error) => toast(describe(error), "danger"));
   if (seenVersions.has(target)) saved.then(() => otherTabs?.postMessage({ isAnswer: true }), console.info);
   else otherTabs?.postMessage({ fields: { [target.id]: target.value } });
@@ -405,6 +406,10 @@ subscribe("status", (current) => {
 for (const event of ["focus", "visibilitychange"]) {
   addEventListener(event, () => parts.forEach((state, node) => state.awaitsUser && load(node)), { capture: true });
 }
+for (const event of ["practice", "practice-input"]) subscribe(event, () => refresh(event));
+document.addEventListener("visibilitychange", () => {
+  if (document.hidden) call("practice.send_results", { is_leaving: true }).catch(console.info);
+});
 const refreshIfVisible = () => document.hidden || refresh("changed"); // due dates pass without any event
 document.addEventListener("visibilitychange", refreshIfVisible);
 document.addEventListener("visibilitychange", () => {

@@ -5,16 +5,30 @@ const PREFIX = `site ${registration.scope} `;
 const CACHE = PREFIX + RELEASE.version;
 const LANGUAGE = new URL(location).searchParams.get("language");
 
-/** Of the language packs, keep only the reader's. An optional library is kept once it has been used. */
-const isNeeded = ([path]) => !/^(languages|optional)\//.test(path) || path.startsWith(`languages/${LANGUAGE}`);
+/** Of the language packs, keep only the reader's. An optional library is kept once it has been used, in any release. */
+async function isNeeded(path) {
+  if (path.startsWith("optional/")) return Boolean(await caches.match(path, { ignoreVary: true }));
+  return !path.startsWith("languages/") || path.startsWith(`languages/${LANGUAGE}`);
+}
 
-async function install() {
-  // The hashes make the installation fail, and be repeated later, if the host has only part of the release.
-  const requests = Object.entries(RELEASE.files).filter(isNeeded).map(
-    ([path, hash]) =>
-      new Request(path === "index.html" ? "./" : path, { cache: "no-cache", integrity: `sha256-${hash}` }),
+/** The hashes make this fail, and be repeated later, if the host has only part of the release. */
+async function store(paths) {
+  const requests = paths.map(
+    (path) =>
+      new Request(path === "index.html" ? "./" : path, { cache: "no-cache", integrity: `sha256-${RELEASE.files[path]}` }),
   );
   await (await caches.open(CACHE)).addAll(requests);
+}
+
+async function install() {
+  const paths = [];
+  for (const path in RELEASE.files) if (await isNeeded(path)) paths.push(path);
+  await store(paths);
+}
+
+async function keepLibrary(name) {
+  const paths = [`optional/${name}.bin`, `optional/${name}.json`];
+  if (!(await caches.match(paths[0], { cacheName: CACHE, ignoreVary: true }))) await store(paths);
 }
 
 async function activate() {
@@ -26,16 +40,10 @@ async function activate() {
 
 async function respond(request) {
   const url = request.url.split(/[?#]/)[0].replace(/\/index\.html$/, "/");
-  const cached = await caches.match(url, { cacheName: CACHE, ignoreVary: true });
-  if (cached) return cached;
-  const response = await fetch(request);
-  if (response.ok && url.startsWith(`${registration.scope}optional/`)) {
-    await (await caches.open(CACHE)).put(url, response.clone()).catch(console.warn);
-  }
-  return response;
+  return (await caches.match(url, { cacheName: CACHE, ignoreVary: true })) ?? fetch(request);
 }
 
 addEventListener("install", (event) => event.waitUntil(install()));
 addEventListener("activate", (event) => event.waitUntil(activate()));
 addEventListener("fetch", (event) => event.respondWith(respond(event.request)));
-addEventListener("message", () => skipWaiting());
+addEventListener("message", (event) => event.waitUntil(event.data.library ? keepLibrary(event.data.library) : skipWaiting()));

@@ -93,7 +93,10 @@ async function saveSnapshot(key, snapshot) {
 }
 
 function connect(pyodide) {
-  globalThis.installLibrary = async (name) => install(pyodide.FS, (await loadBundle(`optional/${name}`)).files);
+  globalThis.installLibrary = async (name) => {
+    install(pyodide.FS, (await loadBundle(`optional/${name}`)).files);
+    postMessage({ event: "library", detail: name });
+  };
   return pyodide.pyimport("lms_desktop.web.browser").PageBridge();
 }
 

@@ -58,6 +58,11 @@ async def wait_until_cached(page: Page) -> None:
     await asyncio.wait_for(page.evaluate("navigator.serviceWorker.ready.then(() => {})"), WAIT_S)
 
 
+async def has_library(page: Page, name: str) -> bool:
+    """Return whether an optional library is kept for use offline."""
+    return bool(await page.evaluate("(path) => caches.match(path).then(Boolean)", f"optional/{name}.bin"))
+
+
 async def tap(page: Page, name: str) -> None:
     """Tap a link or button, after checking that the page does not scroll sideways."""
     assert await page.evaluate("document.documentElement.scrollWidth") <= 390, "no sideways scrolling"

@@ -18,17 +18,20 @@ from lms_desktop.gateway import site as builder
 from lms_desktop.gateway.assets import ASSETS, read_asset
 from lms_desktop.gateway.precompile import Precompiler, find_nodejs
 from lms_desktop.school.courses.materials import Material
+from lms_desktop.web.screens.practice import LIBRARY
 from tests.e2e.lab import Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.async_tests import async_test
 from tests.support.courses.course_items import add_material
-from tests.web.chromium import open_phone, wait_for_status
+from tests.support.polling import eventually
+from tests.web.chromium import has_library, open_phone, wait_for_status
 
 ROOT = Path(__file__).parents[2]
 
 
-def shipped_files(site: Path) -> set[str]:
-    return {name for name, _size in json.loads((site / "python.json").read_bytes())["files"]}
+def shipped_files(site: Path, bundle: str = "python") -> set[str]:
+    index = json.loads((site / f"{bundle}.json").read_bytes())
+    return {name.removesuffix("c") for name, _size in index["files"]}
 
 
 def read_pyodide(site: Path) -> dict[str, bytes]:
@@ -48,7 +51,7 @@ def imported_paths(source: Path) -> Iterator[str]:
 
 
 def test_every_module_that_the_page_can_import_is_shipped(site: Path) -> None:
-    shipped = {name.removesuffix("c") for name in shipped_files(site)}
+    shipped = shipped_files(site) | shipped_files(site, f"optional/{LIBRARY}")
     with zipfile.ZipFile(io.BytesIO(read_pyodide(site)["vendor/python_stdlib.zip"])) as stdlib:
         existing = set(stdlib.namelist())
     existing |= {path.relative_to(ROOT).as_posix() for path in ROOT.glob("lms_desktop/**/*.py")}
@@ -59,6 +62,16 @@ def test_every_module_that_the_page_can_import_is_shipped(site: Path) -> None:
     assert not any(name.startswith("chardet") for name in shipped)
     assert {"pdb.py", "lms_desktop/app.py"} <= left_out
     assert [(name, path) for name in ours for path in imported_paths(ROOT / name) if path in left_out] == []
+
+
+def test_only_the_ways_into_practice_import_its_code(site: Path) -> None:
+    optional = shipped_files(site, f"optional/{LIBRARY}")
+    first = [name for name in shipped_files(site) if name.startswith("lms_desktop/")]
+
+    assert {"fsrs/scheduler.py", "lms_desktop/client/tutor/practice_queue.py"} <= optional
+    assert [name for name in first if optional.intersection(imported_paths(ROOT / name))] == [
+        "lms_desktop/web/screens/practice.py"
+    ]
 
 
 def test_bytecode_is_reused_only_for_the_same_sources(site: Path, tmp_path: Path) -> None:
@@ -127,14 +140,14 @@ async def test_chardet_is_fetched_only_for_a_file_that_needs_it(
         page = await phone.new_page()
         await page.goto((await offer_pairing(classroom.students[0], label="Phone")).url)
         await wait_for_status(page, "online")
-        await page.evaluate("navigator.serviceWorker.ready")
-        await page.reload()  # so that the service worker sees every request of Python's worker
         await page.goto(f"{gateway.url}/#/material/{sent.record_id}")
         for encoding, text in texts.items():
             await page.get_by_role("link", name=f"{encoding}.txt").click()
             await expect(page.locator(".lines")).to_have_text(text)
-            is_kept = await page.evaluate("caches.match('optional/chardet.bin').then(Boolean)")
-            assert is_kept == (encoding != "utf-8")
+            if encoding == "utf-8":
+                assert not await has_library(page, "chardet")
+            else:
+                await eventually(lambda: has_library(page, "chardet"))
             await page.go_back()
 
 

@@ -168,7 +168,7 @@ class PracticeRound(PracticeQueue):
         documents = await list_documents(self._session, course=self._course)
         sections = {document.document: document.section for document in documents}
         is_review = bool(self.skills)
-        questions = []
+        questions: list[QuizQuestion] = []
         for quiz, key in await self._loader.load_keys(await self._list_quizzes()):
             seed = secrets.token_bytes(16)
             drawn = await asyncio.to_thread(draw_questions, quiz, key, seed, is_review=is_review)

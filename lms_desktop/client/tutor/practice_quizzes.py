@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.quiz import QuizKey
 from lms_desktop.assessment.types.file_upload import FileUpload
 from lms_desktop.client.courses.plan import load_plan
-from lms_desktop.client.errors import ClientError
+from lms_desktop.client.errors import ClientError, NodeUnreachableError
 from lms_desktop.client.quizzes.publishing import load_student_questions
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.mastery import question_skills
@@ -54,6 +54,8 @@ class PracticeLoader:
         for quiz in quizzes:
             try:
                 loaded.append((quiz, await self.load_key(quiz)))
+            except NodeUnreachableError:  # It is not this quiz's problem, and each other would wait in turn.
+                raise
             except ClientError as error:
                 self.problems.append(f"{quiz.title}: {error}")
         return loaded

@@ -3,14 +3,20 @@
 import asyncio
 from collections import defaultdict
 from dataclasses import dataclass
+from typing import Final
 
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.mastery import AnswerTally, SkillMastery, derive_mastery
 from lms_desktop.client.tutor.practice_quizzes import PracticeLoader, list_skills
 from lms_desktop.client.tutor.practice_results import keeps_results, load_histories
-from lms_desktop.i18n import _
+from lms_desktop.i18n import N_, _, format_short_date
 from lms_desktop.school.courses.courses import MemberRow, list_members
+
+VISIBILITY_NOTE: Final = N_(
+    "Your instructors and teaching assistants can see which practice quiz questions you got right "
+    "the first time. Other students cannot."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,6 +76,15 @@ class ClassSkills:
 
     skills: tuple[ClassSkill, ...]
     unreadable: tuple[MemberRow, ...]
+
+
+def describe_skill(state: SkillMastery) -> tuple[str, str]:
+    """Return a student's result in a skill, and when she should review it."""
+    tally = state.checked + state.self_marked
+    result = _("Right the first time: {count} of {total}").format(count=tally.correct, total=tally.total)
+    if state.is_due:
+        return result, _("Due for review")
+    return result, _("Next review: {day}").format(day=format_short_date(state.next_review, year=False))
 
 
 async def load_own_skills(session: Session, course: int, *, due_only: bool = False) -> OwnSkills:

@@ -9,8 +9,10 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.tutor.mastery import PASS_MARK, AnswerTally, SkillMastery
 from lms_desktop.client.tutor.practice_results import keeps_results
 from lms_desktop.client.tutor.reviews import (
+    VISIBILITY_NOTE,
     ClassSkill,
     ClassSkills,
+    describe_skill,
     load_class_skills,
     load_own_skills,
 )
@@ -44,11 +46,7 @@ class OwnSkillsPanel(QWidget):
         self._course = course
         self._course_title = course_title
         self._body = vbox(gap=8)
-        note = _(
-            "Your instructors and teaching assistants can see which practice quiz questions you got right "
-            "the first time. Other students cannot."
-        )
-        self.setLayout(vbox(label(note, "small", wrap=True), self._body, gap=16))
+        self.setLayout(vbox(label(_(VISIBILITY_NOTE), "small", wrap=True), self._body, gap=16))
         if not keeps_results(page.session):
             self.hide()
 
@@ -66,12 +64,7 @@ class OwnSkillsPanel(QWidget):
             self._body.addWidget(ListCard("practice.skills", _("Your skills"), own.skills, self._build_row))
 
     def _build_row(self, state: SkillMastery) -> RowButton:
-        tally = state.checked + state.self_marked
-        result = _("Right the first time: {count} of {total}").format(count=tally.correct, total=tally.total)
-        if state.is_due:
-            when = _("Due for review")
-        else:
-            when = _("Next review: {day}").format(day=_format_day(state.next_review))
+        result, when = describe_skill(state)
         route = Route("practice", self._course, self._course_title, (state.skill,))
         return list_row(
             f"practice.skill.{state.skill}",

@@ -72,7 +72,7 @@ from lms_desktop.web.elements import (
 from lms_desktop.web.last_version import LastVersion, load_last_version
 from lms_desktop.web.rich_text import render_content
 from lms_desktop.web.screen_cache import showing_work, storable_badges
-from lms_desktop.web.screens import answer, offline
+from lms_desktop.web.screens import answer, offline, practice
 from lms_desktop.web.screens.due import format_notice_count
 from lms_desktop.web.screens.files import FilesAddress, Origin, list_files, list_or_preview
 from lms_desktop.web.screens.grades import grade_card, rubric_card
@@ -106,7 +106,7 @@ async def show(app: App, assignment: int, *, is_grade_first: bool = False) -> El
     result = [grade_card(grade, session.zone), scores, script, requests_part(grade)] if grade else [script]
     notices = await _list_notices(session, details, rejected)
     work = (
-        storable(banner(_("Quizzes are taken and reviewed on a school computer.")))
+        storable(practice.quiz_entry(details.row))
         if is_quiz and details.row.content.kind.has_attempts
         else await _work(app, details, known_arrival)
     )

@@ -71,8 +71,10 @@ async def show(app: App, course: int) -> Element:
         )
     done, total = count_progress(plan.items)
     plan_rows = partial(_plan_rows, plan, received, session.zone)
+    has_practice = any(item.status is not None and item.status.is_practice for item in plan.items)
     shortcuts = (
         announcements,
+        has_practice and link_button(_("Practice"), link("skills", course), "quiz"),
         link_button(_("Grades"), link("course-grades", course), "grades"),
         link_button(_("Tutor"), link("tutor", course), "tutor"),
     )

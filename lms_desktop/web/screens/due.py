@@ -75,6 +75,7 @@ from lms_desktop.web.screen_cache import is_status_private, showing_work
 from lms_desktop.web.screens.announcements import announcement_rows
 from lms_desktop.web.screens.discussions import unread_rows
 from lms_desktop.web.screens.messages import unread_row
+from lms_desktop.web.screens.practice import to_do_parts
 
 MAX_NEW_ENTRIES = 3
 
@@ -171,7 +172,7 @@ async def show(app: App) -> Element:
             "div.columns",
             # The list of work comes first, so that it stays in place when the live screen replaces the stored
             # copy.
-            storable_with_dates(work, lambda: work(is_copy=True)),
+            h("div.stack", storable_with_dates(work, lambda: work(is_copy=True)), storable(to_do_parts())),
             h("div.stack", problems, rows(_("What's new"), news), earlier, more, id="news"),
         ),
         subtitle=format_full_date(now, zone),

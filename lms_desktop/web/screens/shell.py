@@ -36,6 +36,7 @@ from lms_desktop.web.screens import (
     grades,
     messages,
     offline,
+    practice,
     regrades,
     report_cards,
     scripts,
@@ -50,13 +51,23 @@ ASSIGNMENT_MAX_AGE_S: Final = 3_600
 
 _TOPIC_ROUTES: Final = ("posts", "own-posts", "post")
 _WORK_ROUTES: Final = ("version", "team-version", "file")
+_PRACTICE_ROUTES: Final = ("skills", "practice-quiz", "review")
 _RETURNED_ROUTES: Final = ("script", "answers", "answer", "regrade")
 _TABS: Final = (
     (N_("To do"), "today", ("", "announcements", "announcement")),
     (
         N_("Courses"),
         "book",
-        ("courses", "course", "item", "material", "assignment", *_WORK_ROUTES, *_TOPIC_ROUTES),
+        (
+            "courses",
+            "course",
+            "item",
+            "material",
+            "assignment",
+            *_WORK_ROUTES,
+            *_TOPIC_ROUTES,
+            *_PRACTICE_ROUTES,
+        ),
     ),
     (N_("Grades"), "grades", ("grades", "grade", "course-grades", "report-card", *_RETURNED_ROUTES)),
     (N_("Messages"), "inbox", ("messages", "thread", "class-answer", "new-message", "message", "tell")),
@@ -67,12 +78,19 @@ _TABS: Final = (
 
 async def show(app: App, *, route: str) -> Element:
     """Return the screen at `route`, such as "course/12", and store what may be stored of it."""
-    content = await _build_and_store(app, route)
+    try:
+        content = await _build_and_store(app, route)
+    except ClientError:
+        app.route = ""
+        raise
+    app.route = route
     app.is_course_rtl = await _is_course_rtl(app, content)
     return content
 
 
 async def _is_course_rtl(app: App, content: Element) -> bool:
+    if direction := content.attrs.get("data-course-direction"):  # from a screen that works offline
+        return bool(direction == "rtl")
     course = int(content.attrs.get("data-course", 0))
     if not course:
         return is_right_to_left()
@@ -100,9 +118,12 @@ async def _build_and_store(app: App, route: str) -> Element:
 async def prefetch(app: App, *, is_unmetered: bool = False) -> None:
     """Store the To do screen and its first assignments for use offline, without marking them as seen.
 
+    The page calls it after each screen and each change, so it also sends the results of practice.
+
     Args:
         is_unmetered: The device is known to be on Wi-Fi or Ethernet, so their small files are stored too.
     """
+    await practice.send_results(app)
     if app.prefetch_lock.locked():
         return
     async with app.prefetch_lock:
@@ -166,7 +187,9 @@ async def navigation(app: App) -> Element:
 
 async def unsent(app: App) -> Element | None:
     """Fill the part that stored copies of To do know by this name."""
-    return await device.list_unsent(app)
+    work = await device.list_unsent(app)
+    results = await practice.list_unsent(app)
+    return h("div.stack", work, results) if results else work
 
 
 async def failure(app: App, *, message: str, route: str | None = None) -> Element:
@@ -226,6 +249,9 @@ ROUTES: Final[dict[str, Callable[..., Awaitable[Element]]]] = {
     "course": courses.show,
     "item": courses.show_item,
     "material": courses.show_material,
+    "skills": practice.show_course,
+    "practice-quiz": practice.show_quiz,
+    "review": practice.show_review,
     "file": files.show,
     "grades": grades.show_all,
     "course-grades": grades.show_course,

@@ -413,7 +413,8 @@ def _quotes(state: ExchangeState, course: int) -> Content:
 
 def _review_questions(state: ExchangeState, course: int) -> Content:
     if not state.sources and not state.is_running:
-        return h("p", _("No more review questions were found. Any practice quizzes are on school computers."))
+        quizzes = link_button(_("Practice quizzes"), link("skills", course), "quiz")
+        return h("p", _("No more review questions were found.")), h("div.actions", quizzes)
     return [
         card(
             "",

@@ -11,6 +11,7 @@ from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.client.signin.signin import sign_in
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.gateway.site import prepare_site
+from tests.bench.everything.web_practice import time_practice
 from tests.bench.school_year.school import SchoolYear
 from tests.bench.web.gateway_visit import _cpu_seconds, _cpu_since, _visit, _wait_until_idle
 from tests.gateway.support import GatewayProcess, enable_gateway
@@ -18,7 +19,11 @@ from tests.support.fast_kdf import derive_quickly, use_kdf
 from tests.web.chromium import open_phone, wait_until_cached
 
 TABS = ("courses", "grades", "messages")
-STEPS = ("first_load", "second_load", *TABS)
+PRACTICE_SETS = (10, 100)
+PRACTICE_STEPS = tuple(
+    f"practice_{step}_{size}" for size in PRACTICE_SETS for step in ("open", "check", "next")
+)
+STEPS = ("first_load", "second_load", *TABS, *PRACTICE_STEPS)
 
 
 class CountingRelay:
@@ -43,11 +48,11 @@ class CountingRelay:
 async def main(folder: Path, selected: Collection[str]) -> None:
     year = SchoolYear.load(folder)
     with closing(DemoNode("leader", folder / "leader", 0, 0, ())) as node:
-        admin, student = [
+        admin, student, teacher = [
             await sign_in(
                 node.link, username=name, passphrase=year.passphrases[name], user_data=node.user_data
             )
-            for name in ("admin", "student1")
+            for name in ("admin", "student1", "teacher")
         ]
         async with open_phone(folder / "profile") as phone:
             with GatewayProcess(node.data, prepare_site()) as gateway:
@@ -82,6 +87,10 @@ async def main(folder: Path, selected: Collection[str]) -> None:
                         await asyncio.sleep(1)
                         await _wait_until_idle()
                         report(name, _cpu_since(before))
+                for size in PRACTICE_SETS:
+                    if any(step in PRACTICE_STEPS and step.endswith(f"_{size}") for step in selected):
+                        async for step, seconds in time_practice(page, teacher, year.courses[0].course, size):
+                            report(f"practice_{step}_{size}", seconds)
                 server.close()
 
 
