@@ -14,5 +14,5 @@ Start with `process.Sandbox.run`, then read `autograder`.
 The image already has the standard library, pytest and the code that drives a run loaded, because loading them
 would take longer than a typical test. That code also hides differences between WASI and a desktop, as
 `reject_empty_path` does (findings/wasi_python_empty_path_exists.sh). `turtle` draws on a stand-in for Tk's
-canvas and returns typed shapes, so the app never parses SVG from a student's program.
+canvas and sends typed shapes (`drawing`), so the app never parses SVG from a student's program.
 """

@@ -1,9 +1,9 @@
 """What the app and the sandbox subprocess exchange. Every event comes from untrusted code."""
 
 from enum import StrEnum
-from typing import Annotated, Literal
+from typing import Literal
 
-from msgspec import Meta, Struct
+from msgspec import Struct
 
 RunMode = Literal["interactive", "script", "discover", "pytest", "child", "ties", "first_key_ties"]
 """How the sandbox runs a file.
@@ -11,7 +11,9 @@ RunMode = Literal["interactive", "script", "discover", "pytest", "child", "ties"
 "ties" and "first_key_ties" report the `TieGroup`s of a SQL query: the rows that are equal in all of its ORDER
 BY terms, or in the first term.
 """
-Coordinate = Annotated[float, Meta(ge=-1e7, le=1e7)]
+DRAWING_EVENTS = ("drawing", "picture")
+MAX_WINDOW_EVENTS = 256
+"""Keys and clicks that wait for a busy program. Older ones are forgotten."""
 
 
 class RunOutcome(StrEnum):
@@ -23,6 +25,7 @@ class RunOutcome(StrEnum):
     MEMORY = "memory"
     OUTPUT_LIMIT = "output_limit"
     DISK_LIMIT = "disk_limit"
+    DRAWING_LIMIT = "drawing_limit"
     UNSUPPORTED = "unsupported"
     NEEDS_INPUT = "input"
     STACK_OVERFLOW = "stack"
@@ -35,6 +38,7 @@ class RunLimits(Struct, frozen=True):
         fuel: WebAssembly instructions. Unlike a clock, they give the same result on a slow computer.
             Programs that the run starts use the same fuel.
         wall_s: A backstop for waiting and I/O, which use no fuel. Waits for the user or a CPU do not count.
+            Both limits start again whenever an interactive program uses its turtle window.
         disk: How much the program's folder may grow.
     """
 
@@ -49,7 +53,7 @@ class RunLimits(Struct, frozen=True):
 class StartRun(Struct, tag=True):
     """Runs `script` in `folder`/work with `folder`/stdin as input, skipping the tests in `finished`.
 
-    `provided` names the instructor's files.
+    `provided` names the instructor's files. `arguments` follow the script's name in `sys.argv`.
     """
 
     folder: str
@@ -58,6 +62,7 @@ class StartRun(Struct, tag=True):
     finished: tuple[str, ...]
     limits: RunLimits
     provided: tuple[str, ...]
+    arguments: tuple[str, ...] = ()
 
 
 class SpawnChild(Struct):
@@ -70,10 +75,27 @@ class SpawnChild(Struct):
     stdin: str
 
 
+class WindowEvent(Struct, frozen=True):
+    """What the user did in a turtle window.
+
+    Attributes:
+        key: A character, or Tk's name for another key.
+        button: 1 to 3 from the left, or 0 for a move without one.
+        x: With `y`, the pointer's place on the canvas.
+    """
+
+    kind: Literal["key_press", "key_release", "press", "release", "move", "close"]
+    key: str = ""
+    button: int = 0
+    x: float = 0
+    y: float = 0
+
+
 class PollRun(Struct, tag=True):
     """Asks for new events. `line` answers a "read" event; an empty one ends the input."""
 
     line: str | None = None
+    window_events: tuple[WindowEvent, ...] = ()
 
 
 class RunEvent(Struct, array_like=True, frozen=True):
@@ -81,6 +103,7 @@ class RunEvent(Struct, array_like=True, frozen=True):
 
     kind: str
     text: str
+    data: bytes = b""
 
 
 class RunUpdate(Struct):
@@ -89,22 +112,4 @@ class RunUpdate(Struct):
     events: list[RunEvent]
     outcome: RunOutcome | None = None
     fuel_used: int = 0
-
-
-class TurtleShape(Struct):
-    """A Tk canvas item. `points` alternate x and y (downwards). `width` is a text's font size."""
-
-    kind: Literal["line", "polygon", "text"]
-    points: Annotated[list[Coordinate], Meta(min_length=2)]
-    width: Annotated[float, Meta(ge=-2_000, le=2_000)]
-    fill: str = ""
-    outline: str = ""
-    text: Annotated[str, Meta(max_length=2_000)] = ""
-    anchor: str = "sw"
-
-
-class TurtleDrawing(Struct):
-    """The JSON text of a "drawing" event."""
-
-    background: str
-    shapes: list[TurtleShape]
+    has_used_window: bool = False

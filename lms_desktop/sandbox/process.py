@@ -3,6 +3,7 @@
 import os
 import tempfile
 import threading
+from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
@@ -16,6 +17,8 @@ from lms_desktop.i18n import N_, _
 from lms_desktop.sandbox.file_changes import FileChanges, read_changes
 from lms_desktop.sandbox.image import SandboxUnavailableError, prepare_image
 from lms_desktop.sandbox.messages import (
+    DRAWING_EVENTS,
+    MAX_WINDOW_EVENTS,
     PollRun,
     RunEvent,
     RunLimits,
@@ -23,14 +26,11 @@ from lms_desktop.sandbox.messages import (
     RunOutcome,
     RunUpdate,
     StartRun,
+    WindowEvent,
 )
+from lms_desktop.sandbox.spare import take_process
 from lms_desktop.system import filesystem
-from lms_desktop.system.limited_process import (
-    LimitedProcess,
-    ProcessCancelledError,
-    ResourceLimitError,
-    ResourceLimits,
-)
+from lms_desktop.system.limited_process import LimitedProcess, ProcessCancelledError, ResourceLimitError
 from lms_desktop.system.process_timer import ProcessTimer, find_process
 
 ProgramFiles = Mapping[str, bytes]
@@ -38,8 +38,7 @@ ProgramFiles = Mapping[str, bytes]
 
 MAX_PROGRAM_BYTES = 32 << 20
 TEST_LIMITS = RunLimits()
-INTERACTIVE_LIMITS = RunLimits(fuel=10**11, wall_s=300, output=256 << 10)
-_PROCESS_LIMITS = ResourceLimits(seconds=20, memory=1 << 30, poll_s=0.04)
+INTERACTIVE_LIMITS = RunLimits(fuel=10**11, wall_s=300, output=16 << 20)
 _FOLDER_PREFIX = "lms-sandbox-"
 _MAX_REWRITES = 8
 _DESCRIPTIONS = {
@@ -49,6 +48,7 @@ _DESCRIPTIONS = {
     RunOutcome.MEMORY: N_("The program used too much memory."),
     RunOutcome.OUTPUT_LIMIT: N_("The program printed too much. Look for a loop that never ends."),
     RunOutcome.DISK_LIMIT: N_("The program wrote too much to files."),
+    RunOutcome.DRAWING_LIMIT: N_("The drawing has too many shapes, or its pictures are too large."),
     RunOutcome.UNSUPPORTED: N_("The program needs something that is not available here. It may be correct."),
     RunOutcome.NEEDS_INPUT: N_("The program kept asking for input after the input had ended."),
     RunOutcome.STACK_OVERFLOW: N_("The recursion is too deep. Check that it reaches its base case."),
@@ -62,7 +62,7 @@ def describe_outcome(outcome: RunOutcome) -> str:
 
 @dataclass(slots=True)
 class RunResult:
-    """How a run ended, and its events in order, except drawings."""
+    """How a run ended, and its events in order, except drawings and their pictures."""
 
     outcome: RunOutcome = RunOutcome.ERROR
     events: list[RunEvent] = field(default_factory=list)
@@ -76,16 +76,18 @@ class RunResult:
 class Sandbox:
     """Runs programs one at a time, replacing its subprocess when one has to be killed. Call `close`.
 
-    Methods block. Other threads may use only `stop` and `lines`.
+    Methods block. Other threads may use only `stop`, `lines` and `window_events`.
 
     Attributes:
         stop: Set it to cancel the current run and all later ones.
         lines: Input for an interactive run, with line endings. An empty string ends the input.
+        window_events: Keys and clicks for an interactive run's turtle window.
     """
 
     def __init__(self, on_preparing: Callable[[str], object] = lambda _text: None) -> None:
         self.stop = threading.Event()
         self.lines: SimpleQueue[str] = SimpleQueue()
+        self.window_events: deque[WindowEvent] = deque(maxlen=MAX_WINDOW_EVENTS)
         self._on_preparing = on_preparing
         self._process: LimitedProcess | None = None
 
@@ -103,6 +105,7 @@ class Sandbox:
         *,
         mode: RunMode = "script",
         stdin: str = "",
+        arguments: tuple[str, ...] = (),
         finished: tuple[str, ...] = (),
         provided: tuple[str, ...] = (),
         limits: RunLimits = TEST_LIMITS,
@@ -123,14 +126,14 @@ class Sandbox:
         result = RunResult()
 
         def receive(update: RunUpdate) -> None:
-            result.events += (event for event in update.events if event.kind != "drawing")
+            result.events += (event for event in update.events if event.kind not in DRAWING_EVENTS)
             result.fuel_used = update.fuel_used
             on_events(update.events)
 
         try:
             with _scratch_folder(files, stdin) as folder:
                 try:
-                    start = StartRun(str(folder), mode, script, finished, limits, provided)
+                    start = StartRun(str(folder), mode, script, finished, limits, provided, arguments)
                     result.outcome = self._supervise(process, start, receive)
                 except BaseException:
                     self.close()
@@ -148,7 +151,7 @@ class Sandbox:
             image = prepare_image(self._on_preparing, self.stop)
             remove_abandoned_folders()
             try:
-                self._process = LimitedProcess("sandbox", _PROCESS_LIMITS, str(image))
+                self._process = take_process(image)
                 self._process.call(b"")
             except (OSError, ResourceLimitError) as error:
                 raise SandboxUnavailableError(
@@ -170,7 +173,6 @@ class Sandbox:
         while not self.stop.is_set():
             response = process.call(msgspec.msgpack.encode(request))
             update = msgspec.msgpack.decode(response, type=RunUpdate)
-            request = PollRun()
             receive(update)
             write_limit += len(response)
             size, count = _folder_usage(start.folder)
@@ -180,12 +182,18 @@ class Sandbox:
                 return RunOutcome.DISK_LIMIT
             if update.outcome:
                 return update.outcome
+            if update.has_used_window:
+                timer.restart()
             if timer.has_reached(limits.wall_s):
                 self.close()
                 return RunOutcome.TIMEOUT
+            line = None
             if any(event.kind == "read" for event in update.events):
-                request = PollRun(self._next_line())
+                line = self._next_line()
                 timer.skip()
+            request = PollRun(
+                line, tuple(self.window_events.popleft() for _n in range(len(self.window_events)))
+            )
         raise ProcessCancelledError
 
     def _next_line(self) -> str:

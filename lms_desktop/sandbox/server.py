@@ -7,9 +7,11 @@ import codecs
 import errno
 import os
 import threading
+import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from itertools import groupby
 from pathlib import Path
 from queue import SimpleQueue
 
@@ -19,11 +21,15 @@ from wasmtime import Store, WasiConfig
 from wasmtime.component import Component, Linker
 
 from lms_desktop.assessment.output_comparison import Comparison, sort_printed_sets
+from lms_desktop.sandbox.drawing import DrawingLimitError
 from lms_desktop.sandbox.engine import create_engine
 from lms_desktop.sandbox.messages import PollRun, RunEvent, RunOutcome, RunUpdate, SpawnChild, StartRun
+from lms_desktop.sandbox.window import GuestWindow
 from lms_desktop.system.pipe_server import serve_requests
 
 UPDATE_INTERVAL_S = 0.05
+INTERACTIVE_UPDATE_INTERVAL_S = 0.02
+"""Sets the frame rate of a drawing, and how long a key can wait."""
 _STACK_BYTES = 16 << 20
 _STARTUP_FUEL = 10**10
 _MAX_REPORT_CHARS = 4 << 20
@@ -43,6 +49,26 @@ def _classify_difference(expected: str, actual: str) -> str:
     return "order" if sort_printed_sets(expected) == sort_printed_sets(actual) else ""
 
 
+def _describe_zone(seconds: int) -> str:
+    """Return this computer's offset from UTC at a time, whether it is summer time, and the zone's name."""
+    try:
+        local = time.localtime(seconds)
+    except OSError, OverflowError, ValueError:  # Windows knows no time before 1970.
+        local = time.localtime()
+    return msgspec.json.encode([local.tm_gmtoff, local.tm_isdst, local.tm_zone]).decode()
+
+
+def _join_output(events: list[RunEvent]) -> list[RunEvent]:
+    """Merge consecutive lines of output, so that the app's work does not grow with their number."""
+    joined = []
+    for kind, group in groupby(events, lambda event: event.kind):
+        if kind in ("stdout", "stderr"):
+            joined.append(RunEvent(kind, "".join(event.text for event in group)))
+        else:
+            joined += group
+    return joined
+
+
 class _GuestRun:
     """Collects the events of one run, within its limits.
 
@@ -60,7 +86,11 @@ class _GuestRun:
         self.outcome: RunOutcome | None = None
         self.overflow_outcome = RunOutcome.STACK_OVERFLOW
         self.fuel_used = self.children = 0
-        self.arguments = msgspec.structs.asdict(request) | {"folder": "/work"}
+        self.is_interactive = request.mode == "interactive"
+        self.arguments = msgspec.structs.asdict(request)
+        self.arguments |= {"folder": "/work", "has_local_time": self.is_interactive}
+        self.window = GuestWindow(self.events.put)
+        self.has_used_window = False
         self.done = threading.Event()
         self._output_left = request.limits.output
         self._reports_left = _MAX_REPORT_CHARS
@@ -80,12 +110,11 @@ class _GuestRun:
         return write
 
     def call(self, kind: str, text: str) -> str:
-        is_interactive = self.request.mode == "interactive"
         match kind:
             case "difference":
                 expected, actual = msgspec.json.decode(text, type=tuple[str, str])
                 return _classify_difference(expected, actual)
-            case "read" if is_interactive:
+            case "read" if self.is_interactive:
                 self.events.put(RunEvent(kind, ""))
                 return self.lines.get()
             case "prompt":
@@ -94,17 +123,32 @@ class _GuestRun:
                 self.overflow_outcome = RunOutcome.UNSUPPORTED
             case "stop":
                 self.outcome = self.outcome or RunOutcome(text)
-            case "drawing" if is_interactive and len(text) <= _MAX_REPORT_CHARS:
-                self.events.put(RunEvent(kind, text))
-            case "collected" | "started" | "result" | "ties" | "unavailable" | "different":
-                self._reports_left -= len(text) + _EVENT_OVERHEAD
-                if self._reports_left < 0:
-                    self.outcome = RunOutcome.OUTPUT_LIMIT
-                else:
-                    self.events.put(RunEvent(kind, text))
+            case "zone" if self.arguments["has_local_time"]:
+                return _describe_zone(int(text))
+            case "drawing" | "picture" | "window" if self.is_interactive and not self.outcome:
+                return self._use_window(kind, text)
+            case "collected" | "started" | "result" | "ties" | "unavailable" | "different" | "ignored":
+                self._report(kind, text)
         if self.outcome:
             raise _RunStoppedError
         return ""
+
+    def _report(self, kind: str, text: str) -> None:
+        self._reports_left -= len(text) + _EVENT_OVERHEAD
+        if self._reports_left < 0:
+            self.outcome = RunOutcome.OUTPUT_LIMIT
+        else:
+            self.events.put(RunEvent(kind, text))
+
+    def _use_window(self, kind: str, text: str) -> str:
+        # A game runs for as long as someone plays it, and the user can see that it is not stuck.
+        self.store.set_fuel(self.request.limits.fuel)
+        self.has_used_window = True
+        try:
+            return self.window.call(kind, text)
+        except DrawingLimitError:
+            self.outcome = RunOutcome.DRAWING_LIMIT
+            raise _RunStoppedError from None
 
 
 class _ChildRun(_GuestRun):
@@ -119,6 +163,7 @@ class _ChildRun(_GuestRun):
         limits = replace(parent.request.limits, fuel=parent.store.get_fuel())
         super().__init__(replace(parent.request, mode="child", limits=limits))
         self.arguments |= {"child": replace(spawn, stdin=""), "seed": parent.children}
+        self.arguments["has_local_time"] = parent.is_interactive
         self.stdout = bytearray()
         self.stderr = bytearray()
         self.status = 1
@@ -170,12 +215,16 @@ class SandboxServer:
         if isinstance(request, StartRun):
             self._run = _GuestRun(request)
             threading.Thread(target=self._execute, args=(self._run,), daemon=True).start()
-        elif request.line is not None:
-            self._run.lines.put(request.line)
-        is_done = self._run.done.wait(UPDATE_INTERVAL_S)
-        events = [self._run.events.get() for _event in range(self._run.events.qsize())]
-        outcome = self._run.outcome if is_done else None
-        return msgspec.msgpack.encode(RunUpdate(events, outcome, self._run.fuel_used))
+        else:
+            self._run.window.post(request.window_events)
+            if request.line is not None:
+                self._run.lines.put(request.line)
+        run = self._run
+        is_done = run.done.wait(INTERACTIVE_UPDATE_INTERVAL_S if run.is_interactive else UPDATE_INTERVAL_S)
+        events = _join_output([run.events.get() for _event in range(run.events.qsize())])
+        update = RunUpdate(events, run.outcome if is_done else None, run.fuel_used, run.has_used_window)
+        run.has_used_window = False
+        return msgspec.msgpack.encode(update)
 
     def _on_call(self, kind: str, text: str) -> str:
         if kind == "spawn":

@@ -32,12 +32,29 @@ SYSTEM_MODULES = {"asyncio", "concurrent", "multiprocessing", "socket", "threadi
 OWN_FOLDERS = ("/work/", "/autograder/")
 WATCHED = (ImportError, OSError, RuntimeError, AttributeError, OverflowError, NameError)
 MONITOR_ID = 4
+DESKTOP_ERRNOS = {errno.ENOENT: 2, errno.EACCES: 13, errno.EEXIST: 17, errno.ENOTDIR: 20, errno.EISDIR: 21}
 
 provided = set()
 """The absolute paths of the instructor's files."""
 reported = set()
 failure_can_pass = False
 """Whether a test is running, which might be expecting an exception or an exit status."""
+shows_desktop_errnos = False
+
+
+class Errno(int):
+    """One of WASI's error numbers, which prints as it does on a desktop: "[Errno 2]"."""
+
+    __hash__ = int.__hash__
+
+    def __repr__(self):
+        return str(DESKTOP_ERRNOS[int(self)])
+
+    def __eq__(self, other):
+        return other in (int(self), DESKTOP_ERRNOS[int(self)])
+
+    def __ne__(self, other):
+        return not self == other
 
 
 def report(kind, reason):
@@ -86,11 +103,18 @@ def is_unavailable(error):
     return type(error).__name__ == "ZoneInfoNotFoundError"
 
 
+def has_wasi_errno(error):
+    is_known = isinstance(error, OSError) and type(error.errno) is int and error.errno in DESKTOP_ERRNOS
+    return is_known and error.strerror == os.strerror(error.errno)  # or the program has made it itself
+
+
 def on_raise(code, _offset, error):
     """See an exception even if the program or its test catches it."""
     is_watched = isinstance(error, WATCHED) or type(error).__name__ == "ZoneInfoNotFoundError"
     if not is_watched or isinstance(error, RecursionError):
         return
+    if shows_desktop_errnos and is_own(code.co_filename) and has_wasi_errno(error):
+        error.errno = Errno(error.errno)
     if is_own(code.co_filename) and is_unavailable(error):
         is_optional = isinstance(error, ImportError) and not failure_can_pass
         report("different" if is_optional else "unavailable", f"{type(error).__name__}: {error}")

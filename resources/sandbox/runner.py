@@ -30,7 +30,7 @@ DEVICES = ("/dev/stdin", "/dev/stdout", "/dev/stderr")
 ENVIRONMENT = {"HOME": "/work", "TMPDIR": "/tmp", "USER": "student", "NO_COLOR": "1"}
 MAX_SKIPPED_SLEEP_S = 600
 open_files = weakref.WeakSet()
-refresh_hooks = []
+turtle_windows = []
 untracked_open = open
 differences = load("differences")
 
@@ -44,7 +44,7 @@ class ImportHook:
         if importlib.machinery.PathFinder.find_spec(name, path):
             return None
         if name == "turtle":
-            return importlib.util.spec_from_loader(name, load("turtle_canvas").Loader(refresh_hooks))
+            return importlib.util.spec_from_loader(name, load("turtle_window"))
         return importlib.util.spec_from_loader(name, self, is_package=True)
 
     def create_module(self, spec):
@@ -65,17 +65,22 @@ class Keyboard(io.RawIOBase):
 
     def readinto(self, buffer):
         if not self.pending:
-            refresh()
+            show_drawings()
             self.pending = call("read", "").encode()
         data, self.pending = self.pending[: len(buffer)], self.pending[len(buffer) :]
         buffer[: len(data)] = data
         return len(data)
 
 
-def refresh():
-    for hook in refresh_hooks:
+def show_drawings():
+    for window in turtle_windows:
         with contextlib.suppress(Exception):
-            hook()
+            window.show()
+
+
+def flush_console():
+    with contextlib.suppress(Exception):  # the program may have closed or replaced it
+        sys.stdout.flush()
 
 
 def is_console(stream):
@@ -120,8 +125,9 @@ class Clock:
     def install(self):
         def sleep(seconds):
             if self.interactive or seconds < 0:
-                sys.stdout.flush()
-                refresh()
+                flush_console()
+                for window in turtle_windows:
+                    window.send()
                 self.real_sleep(seconds)
                 return
             self.skipped += seconds
@@ -294,7 +300,7 @@ def run_script(script):
             sys.__stderr__.write(format_error(error))
             return classify(error)
     atexit._run_exitfuncs()
-    return "ok"
+    return "error" if any(window.has_failed for window in turtle_windows) else "ok"
 
 
 def run_child(child):
@@ -339,7 +345,11 @@ def main(text):
     is_script = mode not in ("discover", "pytest", "child")
     folder = script.parent if is_script else "/work"
     set_up_run(script, folder, mode == "interactive", request.get("seed", 0))
+    sys.argv += request["arguments"]
+    if request["has_local_time"]:
+        load("local_time").install()
     convert_notebooks()
+    differences.shows_desktop_errnos = mode == "interactive"  # tests' expected output may have WASI's
     differences.start(request["provided"])
     try:
         if mode == "child":
@@ -354,4 +364,4 @@ def main(text):
         return run_script(script.with_suffix(".py") if script.suffix.lower() == ".ipynb" else script)
     finally:
         flush_files()
-        refresh()
+        show_drawings()

@@ -9,12 +9,11 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any
 
-import msgspec
 import pytest
 
 from lms_desktop.resources import resource
 from lms_desktop.sandbox import image
-from lms_desktop.sandbox.messages import RunEvent, RunLimits, RunOutcome, TurtleDrawing
+from lms_desktop.sandbox.messages import RunLimits, RunOutcome
 from lms_desktop.sandbox.process import RunResult, Sandbox
 from lms_desktop.system.limited_process import ProcessCancelledError
 from tests.support.machines.busy_cpu import busy_loops, needs_affinity
@@ -112,21 +111,6 @@ def test_cancelling_leaves_no_files(
     with pytest.raises(ProcessCancelledError):
         execute(sandbox, "input()", mode="interactive", on_events=lambda _events: sandbox.stop.set())
     assert not list(tmp_path.glob("lms-sandbox-*"))
-
-
-def test_turtle_draws_what_the_user_typed(sandbox: Sandbox) -> None:
-    events: list[RunEvent] = []
-    sandbox.lines.put("70\n")
-    source = (
-        "from turtle import *\nsetup(500, 400); title('A'); bgcolor('navy'); color('red'); speed(1)\n"
-        "fd(int(input())); t = Turtle(); t.begin_fill(); t.circle(9); t.end_fill(); t.dot(); t.stamp()\n"
-        "t.write('Hi', True); onkey(print, 'a'); listen(); exitonclick()"
-    )
-    result = execute(sandbox, source, mode="interactive", on_events=events.extend)
-    assert result.outcome is RunOutcome.OK, result.text("stderr")
-    drawing = msgspec.json.decode(events[-1].text, type=TurtleDrawing)
-    assert drawing.background == "navy"
-    assert ("red", [0, 0, 70, 0]) in [(shape.fill, shape.points) for shape in drawing.shapes]
 
 
 def test_an_unwritable_installation_is_explained(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -17,6 +17,7 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import cache
@@ -149,6 +150,7 @@ def _set_up_child(request: bytes, streams: list[int]) -> list[str]:
     arguments, environment, folder = json.loads(request)
     os.environ.clear()
     os.environ.update(environment)
+    time.tzset()
     os.chdir(folder)
     return list(arguments)
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import posixpath
+import shlex
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from typing import Self
@@ -23,7 +24,7 @@ from lms_desktop.sandbox.autograder import (
 from lms_desktop.sandbox.file_changes import FileChanges
 from lms_desktop.sandbox.folders import check_program_size
 from lms_desktop.sandbox.layout import overlay
-from lms_desktop.sandbox.messages import RunEvent, RunLimits, RunOutcome
+from lms_desktop.sandbox.messages import RunEvent, RunLimits, RunOutcome, WindowEvent
 from lms_desktop.sandbox.process import INTERACTIVE_LIMITS, ProgramFiles, Sandbox
 from lms_desktop.school.courses.assignments import RequiredFile
 
@@ -63,6 +64,7 @@ class ProgramRunner:
         script: str,
         on_events: Callable[[list[RunEvent]], object],
         *,
+        arguments: tuple[str, ...] = (),
         on_changes: Callable[[FileChanges], object] | None = None,
     ) -> RunOutcome:
         """Run a program with the visible support files. Answer each "read" event with `send`.
@@ -79,6 +81,7 @@ class ProgramRunner:
                 overlay(files, provided),
                 script,
                 mode="interactive",
+                arguments=arguments,
                 provided=tuple(provided),
                 limits=limits,
                 on_events=notify,
@@ -90,6 +93,10 @@ class ProgramRunner:
     def send(self, line: str) -> None:
         """Send a line, with its line ending, to the running program's input. "" ends the input."""
         self._sandbox.lines.put(line)
+
+    def send_window_event(self, event: WindowEvent) -> None:
+        """Pass a key or a click to the running program's turtle window."""
+        self._sandbox.window_events.append(event)
 
     async def _call[T](self, work: Callable[[], T]) -> T:
         future = self._thread.submit(work)
@@ -108,6 +115,21 @@ class ProgramRunner:
                 callback(value)
 
         return lambda value: self._loop.call_soon_threadsafe(deliver, value)
+
+
+def split_arguments(text: str) -> tuple[str, ...]:
+    """Split a command line at spaces outside quotes. Raises `InvalidInputError` for an open quote."""
+    words = shlex.shlex(text, posix=True)
+    words.whitespace_split = True
+    words.commenters = ""
+    words.escape = ""  # A backslash is part of a Windows path or a regular expression.
+    try:
+        return tuple(words)
+    except ValueError as error:
+        raise InvalidInputError(
+            _("The command-line arguments have a quotation mark that is not closed."),
+            hint=_("Close it, or put the argument in the other kind of quotation marks."),
+        ) from error
 
 
 def choose_script(files: Collection[str], preferred: str) -> str:

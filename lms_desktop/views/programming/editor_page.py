@@ -1,5 +1,6 @@
 """The one editor for programs: the code above its output, and a column beside them."""
 
+import asyncio
 from collections.abc import Sequence
 
 from PySide6.QtCore import Qt
@@ -10,6 +11,7 @@ from lms_desktop.client.programming.running import check_program, choose_script
 from lms_desktop.client.programming.tutor import ProgramQuestion
 from lms_desktop.i18n import N_, _
 from lms_desktop.sandbox.process import ProgramFiles
+from lms_desktop.sandbox.spare import discard_spare, start_spare
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.views.programming.code_editor import LEAVING_HINT
 from lms_desktop.views.programming.results_pane import ResultsPane
@@ -71,6 +73,9 @@ class EditorPage(Page):
             self.source.zoom.add_view(view)
         self.source.shown.connect(self._name_program)
         self.results.running_changed.connect(self._on_running_changed)
+        self.results.drawing_changed.connect(self._on_drawing_changed)
+        self._arguments = wrap_layout(hbox(label(_("Arguments"), "muted"), self.results.arguments, stretch=1))
+        self._arguments.hide()
         self.side = named(QTabWidget(tabBarAutoHide=True, documentMode=True), "code.side", _("Side panel"))
         self.tutor: Page | None = None
         self._tutor_topic: tuple[int, int | None] = (0, None)
@@ -100,6 +105,7 @@ class EditorPage(Page):
         shortcut(self, "Ctrl+T", lambda: self.test_button.click() if self.test_button.isVisible() else None)
         shortcut(self, "Ctrl+F2", self.results.stop)
         self.loaded.connect(self.source.focus_editor)
+        self.loaded.connect(self._prepare_next_run)
 
     def lay_out(
         self, actions: Sequence[QWidget], file_actions: Sequence[MenuEntry], notices: Sequence[QWidget]
@@ -108,6 +114,7 @@ class EditorPage(Page):
         entries: list[MenuEntry] = [
             ("new", "plus", _("New file ..."), self.source.ask_for_new_file),
             ("delete", "close", _("Delete this file"), lambda: self.tasks.start(self.source.delete_file())),
+            ("arguments", "keyboard", _("Command-line arguments"), self._show_arguments),
             *file_actions,
         ]
         more = attach_menu(icon_button("more", "code.more", _("More file actions")), "code", entries)
@@ -115,7 +122,7 @@ class EditorPage(Page):
         toolbar = wrap_layout(hbox(self.source.chooser, more, None, *running, *actions, gap=6))
         hint = ElidedLabel(_(LEAVING_HINT), "small")
         footer = hbox(hint, None, self._position, self.saving, self._build_view_tools(), gap=16)
-        writing = wrap_layout(vbox(toolbar, self.source, footer, gap=4, stretch=1))
+        writing = wrap_layout(vbox(toolbar, self._arguments, self.source, footer, gap=4, stretch=2))
         work = make_splitter(
             "code.rows", _("Code and output"), writing, self.results, sizes=[640, 360], gap=8
         )
@@ -153,6 +160,7 @@ class EditorPage(Page):
         if self.tutor is not None:
             self.tutor.close_page()
         super().close_page()
+        discard_spare()
 
     def _build_view_tools(self) -> QWidget:
         find = icon_button("search", "code.find", _("Find in this document (Ctrl+F)"), self.source.find_text)
@@ -197,6 +205,20 @@ class EditorPage(Page):
         else:
             self._position.setText(_("Line {number}").format(number=editor.textCursor().blockNumber() + 1))
 
+    def _show_arguments(self) -> None:
+        self._arguments.show()
+        self.results.arguments.setFocus()
+
+    def _prepare_next_run(self) -> None:
+        self.tasks.start(asyncio.to_thread(start_spare), key="spare")
+
+    def _on_drawing_changed(self, has_drawing: bool) -> None:
+        drawing = self.results.drawing
+        if has_drawing:
+            self.show_beside(drawing, _("Drawing"))
+        elif self.side.indexOf(drawing) >= 0:
+            self.remove_beside(drawing)
+
     def _on_running_changed(self, is_running: bool) -> None:
         focus = self.focusWidget()
         if focus is not None and (focus is self._stop or self.results.isAncestorOf(focus)):
@@ -204,13 +226,16 @@ class EditorPage(Page):
         self._stop.setEnabled(is_running)
         if is_running and self.source.editor is not None:
             self.source.editor.clear_error()
+        if not is_running:
+            self._prepare_next_run()
 
     def _show_line(self, name: str, line: int) -> None:
         async def show() -> None:
             await self.source.show_file(name, keeps_program=True)
             if (editor := self.source.editor) is not None:
                 editor.show_error_at(line)
-                editor.setFocus()
+                if not self.results.drawing.view.hasFocus():  # A player may still be pressing keys.
+                    editor.setFocus()
 
         self.tasks.start(show(), key="file")
 

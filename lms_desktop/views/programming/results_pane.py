@@ -5,7 +5,7 @@ from typing import Any
 
 from PySide6.QtCore import Signal
 from PySide6.QtGui import QTextCursor
-from PySide6.QtWidgets import QStackedWidget, QWidget
+from PySide6.QtWidgets import QLayout, QStackedWidget, QWidget
 
 from lms_desktop.assessment.code_tests import CodeTestSuite
 from lms_desktop.client.programming.autograding import format_pass_count
@@ -19,7 +19,7 @@ from lms_desktop.views.programming.results import CaseResultsView, write_meaning
 from lms_desktop.views.programming.run_files_bar import RunFilesBar
 from lms_desktop.views.programming.run_panel import RunPanel
 from lms_desktop.views.screen.page import Page
-from lms_desktop.views.widgets.common import Banner, button, hbox, vbox
+from lms_desktop.views.widgets.common import Banner, button, vbox
 from lms_desktop.views.widgets.notifications import describe_error
 from lms_desktop.views.widgets.screen_reader import announce
 
@@ -29,14 +29,16 @@ _FIRST_STATUS = N_("Choose Run to see what your program does.")
 class ResultsPane(QWidget):
     """Runs the program that `read_files` returns, one run at a time. The page sets `suite` and `can_ask`.
 
-    Emits `line_chosen(file, line)` for an error's place, `tested(passed, total)`, `running_changed`, and
-    `tutor_asked(ProgramQuestion)`.
+    Emits `line_chosen(file, line)` for an error's place, `tested(passed, total)`, `running_changed`,
+    `tutor_asked(ProgramQuestion)`, and `drawing_changed` as `RunPanel` does. The page lays out `drawing` and
+    `arguments`.
     """
 
     line_chosen = Signal(str, int)
     tested = Signal(int, int)
     running_changed = Signal(bool)
     tutor_asked = Signal(object)
+    drawing_changed = Signal(bool)
 
     def __init__(self, page: Page, read_files: Callable[[], Awaitable[ProgramFiles]]) -> None:
         super().__init__()
@@ -58,28 +60,28 @@ class ResultsPane(QWidget):
         self._status.setMinimumHeight(self._ask.sizeHint().height() + 8)
         self._console = RunPanel(self._status)
         self._console.output.line_chosen.connect(self.line_chosen)
-        self._console.drawing.setMinimumHeight(0)
-        self._run_view = QWidget()
-        halves = hbox(self._console, self._console.drawing, stretch=0)
-        halves.setStretch(1, 1)
-        self._run_view.setLayout(halves)
+        self._console.drawing_changed.connect(self.drawing_changed)
+        self._console.needs_room_changed.connect(self._update_room)
+        self.drawing = self._console.drawing
+        self.arguments = self._console.arguments
         self._results = CaseResultsView("tests", is_compact=True)
         self._results.details.line_chosen.connect(self.line_chosen)
         self._results.table.row_selected.connect(
             lambda row: self._ask.setVisible(self.can_ask and bool(row and not row.passed))
         )
         self._stack = QStackedWidget()
-        self._stack.addWidget(self._run_view)
+        self._stack.addWidget(self._console)
         self._stack.addWidget(self._results)
         self.text_views = (self._console.output, self._console.input, *self._results.views)
         self.files_bar = RunFilesBar(page)
-        self.setLayout(vbox(self._status, self._stack, self.files_bar, gap=6, stretch=1))
+        self._layout = vbox(self._status, self._stack, self.files_bar, gap=6, stretch=1)
+        self.setLayout(self._layout)
         self._ask.hide()
         self._console.input_row.hide()
 
     def run(self, project: CodeProject, script: str) -> None:
         """Run one of a project's programs, and save what it does to the files."""
-        self._start(self._run(project, script), self._run_view)
+        self._start(self._run(project, script), self._console)
 
     def test(self, project: CodeProject) -> None:
         """Run the assignment's visible tests."""
@@ -97,7 +99,7 @@ class ResultsPane(QWidget):
         if self._stack.currentWidget() is self._results:
             self.stop()
             self._results.set_results(())
-            self._stack.setCurrentWidget(self._run_view)
+            self._stack.setCurrentWidget(self._console)
             self._status.set_message(_(_FIRST_STATUS))
 
     def _start(self, work: Coroutine[Any, Any, None], view: QWidget) -> None:
@@ -108,6 +110,13 @@ class ResultsPane(QWidget):
         self._status.set_message(_("Running ..."))
         self.running_changed.emit(True)
         self._page.tasks.start(work, key="run", on_error=self._show_error)
+
+    def _update_room(self) -> None:
+        """Leave the space to the code while a program only draws."""
+        self._stack.setVisible(self._console.needs_room)
+        constraints = QLayout.SizeConstraint
+        vertical = constraints.SetMinAndMaxSize if self._console.needs_room else constraints.SetFixedSize
+        self._layout.setVerticalSizeConstraint(vertical)
 
     def _finish(self) -> None:
         self.running_changed.emit(False)  # The page takes the focus from the input field before that hides.
@@ -164,7 +173,7 @@ class ResultsPane(QWidget):
         return not message.details
 
     def _ask_tutor(self) -> None:
-        if self._stack.currentWidget() is self._run_view:
+        if self._stack.currentWidget() is self._console:
             frames = self._console.output.frames
             source = self._files[frames[-1][0] if frames else self._script]
             self.tutor_asked.emit(question_about_error(self._console.errors, source))

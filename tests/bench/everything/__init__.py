@@ -14,6 +14,7 @@ Metrics:
     SIZE_ROLE_STEP_gc_ms: The CPU time of garbage collection.
     SIZE_ROLE_STEP_requests, _unwraps: The numbers of requests to the node, and of item keys decrypted.
     SIZE_ROLE_STEP_peak_mb: The app's peak resident memory so far.
+    SIZE_student_run_*_first_output_ms, _frames_per_s: Of a program in the editor, on the wall clock.
 """
 
 import asyncio

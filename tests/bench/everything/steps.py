@@ -8,6 +8,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QDialog, QLineEdit, QWidget
 
 from lms_desktop.views.screen.page import Route
+from tests.bench.everything import programs
 
 if TYPE_CHECKING:
     from tests.bench.everything.window import TimedWindow
@@ -94,6 +95,13 @@ def _search() -> tuple[Step, Step]:
         Step("search_open", lambda app: app.window.shell.show_palette()),
         _typing("search_key", lambda _app: _find("palette.query"), "t", "th", "the", "the s", "the se"),
     )
+
+
+def _run_program(name: str, source: str) -> Step:
+    def enter(app: TimedWindow) -> None:
+        programs.enter(app, source)
+
+    return Step(name, programs.run, prepare=enter, quiet_s=1, needs="programming.projects")
 
 
 def _next(name: str, times: int) -> Step:
@@ -324,6 +332,10 @@ _STUDENT = (
     visit("attachments", "attachments", "program", "course", prepare=_fixture("add_program"), quiet_s=3),
     visit("code", "code", "program", prepare=_fixture("add_program"), quiet_s=3),
     Step("code_key", lambda _app: QTest.keyClicks(_find("code.text"), "x"), times=5, quiet_s=0.8),
+    _run_program("run_hello", programs.HELLO),
+    _run_program("run_long_output", programs.LONG_OUTPUT),
+    _run_program("run_turtle_race", programs.RACE),
+    _run_program("run_turtle_scribble", programs.SCRIBBLE),
     visit(
         "python_assignment",
         "assignment",

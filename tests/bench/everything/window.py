@@ -97,11 +97,13 @@ class TimedWindow:
 
     Attributes:
         ids: The IDs of the school's records, by the names that its builder or a step gave them.
+        figures: Further results of the current step.
     """
 
     def __init__(self, folder: Path, node: DemoNode, node_pid: int, role: str) -> None:
         self.folder = folder
         self.ids: dict[object, Any] = json.loads((folder / "ids.json").read_text())
+        self.figures: dict[str, int] = {}
         self._role = role
         self._node = psutil.Process(node_pid)
         self._own = psutil.Process()
@@ -205,6 +207,7 @@ class TimedWindow:
         before = self._cpu_seconds()
         self._sampler.start_step()
         self._requests.clear()
+        self.figures.clear()
         self._unwraps = 0
         self._stall_s = self._gc_s = 0.0
         self._last_beat = time.thread_time()
@@ -220,6 +223,7 @@ class TimedWindow:
         return {
             "ms": sum(parts.values()),
             **parts,
+            **self.figures,
             "stall_ms": round(1000 * stall_s),
             "gc_ms": round(1000 * self._gc_s / step.times),
             "requests": self._requests.total() // step.times,
