@@ -34,6 +34,7 @@ from tests.support.people.staff import add_assistant, add_co_teacher, save_group
 from tests.support.polling import eventually
 from tests.support.quizzes.exams import open_exam, take
 from tests.support.quizzes.quiz_items import sample_quiz
+from tests.support.timeouts import WAIT_S
 
 
 async def run_page(staff, quiz):
@@ -178,7 +179,7 @@ async def test_colleagues_stand_by_while_one_app_releases_and_take_over_from_it(
     await set_automatic_release(staff, quiz, is_on=True)
     await take(first, quiz, "Porto")
     standing_by = asyncio.create_task(run_job(classroom.admin, standby_s=3600))
-    await run_job(staff, standby_s=3600)
+    await asyncio.wait_for(run_job(staff, standby_s=3600), WAIT_S)
     standing_by.cancel()
     (row,) = (
         row for row in (await load_grading_list(staff, assignment=quiz.assignment)).rows if row.released
