@@ -148,6 +148,7 @@ def test_ending_an_attempt_that_counts_as_missing_is_previewed(
     )
     omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), "Lisbon").close())
     omar.wait_until(lambda: mias_row(omar).is_disconnected)
+    omar.page.results.students.table.select(mia.person.number)
     omar.press(f"monitor.{action}")
     omar.press(f"{dialog}.ok")
     assert previewed(omar) == [("0 / 2 (missing)", "–")]
