@@ -168,8 +168,8 @@ class ClassTiles(TileGrid):
         self.redraw()
 
     def event(self, event: QEvent) -> bool:
-        is_override = isinstance(event, QKeyEvent) and event.type() == QEvent.Type.ShortcutOverride
-        if is_override and event.key() in (Qt.Key.Key_Left, Qt.Key.Key_Right):
+        is_arrow = isinstance(event, QKeyEvent) and event.key() in (Qt.Key.Key_Left, Qt.Key.Key_Right)
+        if is_arrow and event.type() == QEvent.Type.ShortcutOverride:
             event.accept()  # Here they move between tiles, and do not turn the projected page.
             return True
         return super().event(event)
