@@ -22,6 +22,7 @@ from lms_desktop.views.widgets.common import Banner, MenuEntry, button, named, r
 from lms_desktop.views.widgets.dialogs import PROJECTOR_KEY, Dialog
 
 MAX_SCRATCH_COPIES: Final = 20
+PROJECTED_SCALE: Final = 1.75  # A line of 80 characters still fits in 1366 pixels.
 DIALOG_EDITOR_HEIGHT: Final = 520
 
 
@@ -113,6 +114,7 @@ class CopyPage(EditorPage):
 
     def set_projecting(self, is_projecting: bool) -> None:
         self._is_projecting = is_projecting
+        self.source.zoom.set_scale(PROJECTED_SCALE if is_projecting else 1)
         relabel(self.project_button, _("Stop &projecting") if is_projecting else _("&Project"))
         if self._copy is not None:
             if is_projecting:

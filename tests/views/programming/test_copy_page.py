@@ -94,7 +94,9 @@ print("ran")
     grader.press("code.test")
     grader.wait_for_text("0 of 5 tests passed")
 
+    size = grader.find("code.text").fontInfo().pixelSize()
     grader.press("code.project")
+    assert grader.find("code.text").fontInfo().pixelSize() >= 1.5 * size
     names = list_files(grader)
     assert "mia" not in f"{grader.window.windowTitle()} {names}".lower()
     assert mia.person.name not in grader.visible_text()
