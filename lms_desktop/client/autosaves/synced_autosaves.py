@@ -187,7 +187,12 @@ def unreadable_work_text(session: Session) -> str:
 
 
 async def read_saved[V: ItemPlaintext](
-    session: Session, row: AssignmentRow, kind: type[V], student: int = 0, *, thorough: bool = False
+    session: Session,
+    row: AssignmentRow | ValueSubject,
+    kind: type[V],
+    student: int = 0,
+    *,
+    thorough: bool = False,
 ) -> SavedValues[V]:
     """Read and decrypt the values of one student, or of all. See `read_values`."""
     query = GetValues(kind.TYPE, row.assignment, student)

@@ -39,7 +39,7 @@ class ClassState:
 
     Attributes:
         activity: By student, in the assignment that the teacher follows.
-        hands: In all of the course's assignments, the longest wait first.
+        hands: About the course or any of its assignments, the longest wait first.
     """
 
     signed_in: frozenset[int]
@@ -65,7 +65,9 @@ async def load_class_state(session: Session, course: int, work: GradingList | No
     signed_in, activity, hands = await asyncio.gather(
         list_signed_in(session), load_progress(), list_raised_hands(session)
     )
-    return ClassState(frozenset(signed_in), activity, [hand for hand in hands if hand.row.course == course])
+    return ClassState(
+        frozenset(signed_in), activity, [hand for hand in hands if hand.subject.course == course]
+    )
 
 
 class LessonAttendance:

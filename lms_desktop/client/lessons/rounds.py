@@ -129,7 +129,7 @@ class RoundPlayer:
 
     def __init__(self, session: Session, course: int) -> None:
         self._session = session
-        self._course = course
+        self.course = course
         self._loaded: tuple[int, RoundItems] | None = None
 
     async def start(self, plan: RoundPlan, seconds: int = 0) -> WriteResult:
@@ -152,9 +152,9 @@ class RoundPlayer:
             content = replace(content, inline=data)
         else:
             content = replace(content, blob=await upload_blob(session, data))
-        round_id = await teaching.next_poll_id(session, self._course)
+        round_id = await teaching.next_poll_id(session, self.course)
         # Without its questions, the round could not go on at another computer.
-        require_committed(await save_record(session, content, course=self._course, slot=round_id))
+        require_committed(await save_record(session, content, course=self.course, slot=round_id))
         self._loaded = round_id, plan.items
         return await self.ask(RoundPlace(round_id, 1, len(plan.items), seconds))
 
@@ -173,11 +173,11 @@ class RoundPlayer:
             data = await read_blob(self._session, content.blob) if content.blob else content.inline
             self._loaded = place.round, decode(RoundItems, data, limit=MAX_QUIZ_BYTES)
         item = self._loaded[1][place.number - 1]
-        return await teaching.ask(self._session, self._course, PollQuestion(item.prompt(), item.body), place)
+        return await teaching.ask(self._session, self.course, PollQuestion(item.prompt(), item.body), place)
 
     async def find_unfinished(self) -> UnfinishedRound | None:
         """Return the latest round, if it is recent and has questions that were not revealed."""
-        polls = await teaching.load_recent_polls(self._session, self._course, _POLLS_SEARCHED)
+        polls = await teaching.load_recent_polls(self._session, self.course, _POLLS_SEARCHED)
         last = next((poll.content for poll in polls if poll.content.round is not None), None)
         if last is None or last.round is None or last.round.is_over:
             return None
@@ -188,7 +188,7 @@ class RoundPlayer:
         return UnfinishedRound(content.title, replace(last.round, number=number))
 
     async def _load_record(self, round_id: int) -> QuestionRound:
-        record = await load_record(self._session, QuestionRound, course=self._course, slot=round_id)
+        record = await load_record(self._session, QuestionRound, course=self.course, slot=round_id)
         if record is None:
             raise CannotDecryptError(
                 _("The questions of this round are not available."), hint=_("End it, and start another.")

@@ -136,6 +136,13 @@ class LessonStep:
     expires_at: int | None = None
     last_work: int = 0
 
+    @property
+    def course(self) -> int | None:
+        """The ID of the course that has the lesson, or None if the step is empty."""
+        if self.poll is not None:
+            return self.poll.course
+        return self.plan.course.course if self.plan is not None and self.item is not None else None
+
 
 async def load_step(session: Session, course: int) -> LessonStep:
     """Load a course's step for its staff."""

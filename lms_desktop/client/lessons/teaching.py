@@ -49,7 +49,7 @@ class PollCounter:
         self._session = session
         self._collector = AnswerCollector(session, poll)
         self._students: set[int] = set()
-        self._notes = PollNotes()
+        self.notes = PollNotes()
         self._before: PollResult | None = None
         self._counted: tuple[object, PollResult] | None = None
         earlier_scores = previous._scores if previous else None
@@ -64,7 +64,7 @@ class PollCounter:
         notes = await load_records(session, PollNotes, course=poll.course, slot=poll.id, skip_locked=True)
         self.poll = poll
         self._students = {member.person for member in members if not member.staff}
-        self._notes = notes[0].content if notes else PollNotes()
+        self.notes = notes[0].content if notes else PollNotes()
         if compares and poll.content.repeats:
             earlier = await load_records(session, LessonPoll, course=poll.course, slot=poll.content.repeats)
             for record in earlier:
@@ -107,7 +107,7 @@ class PollCounter:
     async def load_result(self, *, compares: bool = True) -> PollResult:
         """Return the result from the answers while they last, and afterwards from the saved totals."""
         await self.load(self.poll, compares=compares)
-        saved = self._notes.totals
+        saved = self.notes.totals
         is_recent = await self._session.now_ms() - self.poll.content.asked_at < ANSWER_TTL_S * 1000
         if is_recent or saved is None:
             await self.read()
@@ -127,7 +127,7 @@ class PollCounter:
     @property
     def key(self) -> AnyBody | None:
         """The key, which a teaching assistant knows only once it has been revealed."""
-        return self._notes.key or self.poll.content.key
+        return self.notes.key or self.poll.content.key
 
     @property
     def responses(self) -> dict[int, Response]:
@@ -149,7 +149,7 @@ class PollCounter:
     def result(self) -> PollResult:
         """The count of the answers that have been read."""
         responses = self.responses
-        saved = self._notes.totals
+        saved = self.notes.totals
         inputs = (self.poll, self.key, responses, self._before, saved)
         if self._counted is None or self._counted[0] != inputs:  # Scoring typed answers takes a while.
             result = count_answers(self.poll, self.key, responses.values())
@@ -256,8 +256,8 @@ async def _finish(session: Session, poll: Poll, content: LessonPoll) -> WriteRes
 async def _save_totals(session: Session, counter: PollCounter) -> None:
     poll = counter.poll
     result = await counter.load_result(compares=False)
-    if result.totals.answered:
-        notes = PollNotes(result.key, result.totals)
+    notes = PollNotes(result.key, result.totals)
+    if result.totals.answered and notes != counter.notes:  # Each save makes every student's app look again.
         await save_record(session, notes, course=poll.course, slot=poll.id, wait_s=0)
 
 

@@ -60,6 +60,10 @@ class WorkspaceManager:
         self.wake(row.assignment)
         return workspace, self._reporters[row.assignment]
 
+    def reporters_in(self, course: int) -> dict[int, PresenceReporter]:
+        """Return the reporters of a course's assignments that the student has opened, by assignment."""
+        return {number: each for number, each in self._reporters.items() if each.subject.course == course}
+
     def typed_answer(self, assignment: int) -> AnswerAutosave:
         """Return an assignment's typed answer, which may not be loaded yet."""
         if assignment not in self._answers:

@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from lms_desktop.client.autosaves.latest_values import ReceivedValue, ValueWriter, put_value, read_values
-from lms_desktop.client.autosaves.synced_autosaves import encrypt_value, read_saved
+from lms_desktop.client.autosaves.synced_autosaves import ValueSubject, encrypt_value, read_saved
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.session import Session, WriteResult
@@ -59,53 +59,50 @@ class RaisedHand(ItemPlaintext):
     request: Count
 
 
-class PresenceReporter:
-    """Reports a student's presence and progress in one assignment to their staff.
+def course_subject(course: int) -> ValueSubject:
+    """Return the subject of a hand that is about no assignment. IDs are hashes, so none has the course's."""
+    return ValueSubject(course, course)
+
+
+def _assignment_of(subject: AssignmentRow | ValueSubject) -> int:
+    return 0 if subject.assignment == subject.course else subject.assignment
+
+
+class HandReporter:
+    """Reports a student's presence and raised hand, in an assignment or a `course_subject`, to their staff.
 
     `hand` is the ID of the student's open request for help, or 0.
     """
 
-    def __init__(self, workspace: Workspace, typed: AnswerAutosave | None = None) -> None:
-        self._typed = typed
-        self._workspace = workspace
-        self._session = workspace.session
+    def __init__(self, session: Session, subject: ValueSubject) -> None:
+        self._session = session
+        self.subject = subject
         self._last: LessonPresence | None = None
         self._counter = 0
         self._min_takeovers: dict[str, int] = {}  # by topic
         self._lock = asyncio.Lock()
         self.hand = 0
-        self.tests: tuple[int, int] | None = None
 
     async def report(self, *, is_present: bool = True) -> None:
         """Send a heartbeat, and learn whether staff have lowered the student's hand."""
         session = self._session
-        workspace = self._workspace
         student = self._session.person.number
         async with self._lock:
             if self._last is None or self.hand:
-                hands = await _read_hands(session, workspace.row, student)
+                hands = await _read_hands(session, self.subject, student)
                 self.hand = hands[student][0] if hands else 0
             if self._last is None:
-                saved = await read_saved(session, workspace.row, LessonPresence, student)
+                saved = await read_saved(session, self.subject, LessonPresence, student)
                 earlier = saved.values
                 if not saved.unreadable:
                     self._note_earlier(LessonPresence.TYPE, [received for received, _presence in earlier])
                 machine = (await session.link.hello()).machine or 0
                 self._last = replace(earlier[0][1] if earlier else LessonPresence(), machine=machine)
-            last = self._last
-            typed_at = self._typed.synced_at if self._typed else 0
-            self._last = LessonPresence(
-                last.machine,
-                is_present,
-                last.has_started or workspace.is_open or typed_at > 0,
-                max(
-                    typed_at,
-                    workspace.state.time if workspace.is_open and workspace.is_durable else last.saved_at,
-                ),
-                len(workspace.unsynced),
-                self.tests or last.tests,
-            )
-            await self._put(self._last, _PRESENCE_TTL_S)
+            self._last = self._with_progress(replace(self._last, is_present=is_present))
+            await self._put(self._last, _PRESENCE_TTL_S if _assignment_of(self.subject) else _HAND_TTL_S)
+
+    def _with_progress(self, last: LessonPresence) -> LessonPresence:
+        return last
 
     async def set_hand(self, is_raised: bool) -> None:
         """Join the end of the help queue, or leave it."""
@@ -120,7 +117,7 @@ class PresenceReporter:
 
     async def _put(self, content: ItemPlaintext, ttl_s: int) -> None:
         session = self._session
-        row = self._workspace.row
+        row = self.subject
         if content.TYPE not in self._min_takeovers:
             earlier = await read_values(
                 session, content.TYPE, row.assignment, author=session.person.number, thorough=False
@@ -138,7 +135,31 @@ class PresenceReporter:
         await put_value(session, await writer.sign(await encrypt_value(session, row, content)), wait_s=0)
 
 
-async def _read_hands(session: Session, row: AssignmentRow, student: int = 0) -> dict[int, tuple[int, int]]:
+class PresenceReporter(HandReporter):
+    """Also reports the student's progress in an assignment."""
+
+    def __init__(self, workspace: Workspace, typed: AnswerAutosave | None = None) -> None:
+        super().__init__(workspace.session, ValueSubject(workspace.row.course, workspace.row.assignment))
+        self._typed = typed
+        self._workspace = workspace
+        self.tests: tuple[int, int] | None = None
+
+    def _with_progress(self, last: LessonPresence) -> LessonPresence:
+        workspace = self._workspace
+        typed_at = self._typed.synced_at if self._typed else 0
+        saved_at = workspace.state.time if workspace.is_open and workspace.is_durable else last.saved_at
+        return replace(
+            last,
+            has_started=last.has_started or workspace.is_open or typed_at > 0,
+            saved_at=max(typed_at, saved_at),
+            unsynced=len(workspace.unsynced),
+            tests=self.tests or last.tests,
+        )
+
+
+async def _read_hands(
+    session: Session, row: AssignmentRow | ValueSubject, student: int = 0
+) -> dict[int, tuple[int, int]]:
     """Return (request, milliseconds waited) by student, the longest wait first.
 
     A hand comes down when staff lower it, when the work is submitted, and when its grade is released.
@@ -152,14 +173,16 @@ async def _read_hands(session: Session, row: AssignmentRow, student: int = 0) ->
         session,
         LoweredHand,
         course=row.course,
-        assignment=row.assignment,
+        assignment=_assignment_of(row),
         student=student or None,
         skip_locked=True,
     )
     students = tuple(received.value.author for received, _hand in values)
-    statuses = await session.query(
-        list_assignment_statuses, row.assignment, session.person.number, students=students
-    )
+    statuses = []
+    if _assignment_of(row):
+        statuses = await session.query(
+            list_assignment_statuses, row.assignment, session.person.number, students=students
+        )
     settled = {status.student: max(status.submitted or 0, status.released_at or 0) for status in statuses}
     now = await session.now_ms()
     values = [
@@ -189,7 +212,7 @@ class StudentActivity:
 
 
 async def load_activity(
-    session: Session, row: AssignmentRow, students: Collection[int]
+    session: Session, row: AssignmentRow | ValueSubject, students: Collection[int]
 ) -> dict[int, StudentActivity]:
     """Return what each of these students is doing, for their staff. It needs no quorum."""
     reports = dict.fromkeys(students, LessonPresence())
@@ -219,10 +242,15 @@ async def load_activity(
 
 @dataclass(frozen=True, slots=True)
 class HelpRequest:
-    """A raised hand, and the assignment that it is about."""
+    """A raised hand, and what it is about."""
 
-    row: AssignmentRow
+    subject: ValueSubject
     activity: StudentActivity
+
+    @property
+    def assignment(self) -> int:
+        """The ID of the assignment that it is about, or 0."""
+        return _assignment_of(self.subject)
 
 
 async def list_raised_hands(session: Session) -> list[HelpRequest]:
@@ -231,24 +259,30 @@ async def list_raised_hands(session: Session) -> list[HelpRequest]:
     if not values:
         return []
     taught = {course.course for course in await list_courses(session) if course.teaches}
+    subjects = []
+    for number in {received.value.subject for received in values}:
+        if number in taught:
+            subjects.append(course_subject(number))
+        else:
+            rows = await session.query(get_assignment, number)
+            subjects += [ValueSubject(row.course, row.assignment) for row in rows if row.course in taught]
     waits = []
-    for assignment_id in {received.value.subject for received in values}:
-        for row in await session.query(get_assignment, assignment_id):
-            if row.course in taught and (hands := await _read_hands(session, row)):
-                members = await session.query(list_members, row.course, tuple(hands))
-                activity = await load_activity(session, row, [member.person for member in members])
-                waits += [
-                    HelpRequest(row, student) for student in activity.values() if student.queue_position
-                ]
+    for subject in subjects:
+        if hands := await _read_hands(session, subject):
+            members = await session.query(list_members, subject.course, tuple(hands))
+            activity = await load_activity(session, subject, [member.person for member in members])
+            waits += [HelpRequest(subject, each) for each in activity.values() if each.queue_position]
     return sorted(waits, key=lambda wait: -wait.activity.waited_ms)
 
 
-async def lower_hand(session: Session, row: AssignmentRow, activity: StudentActivity) -> WriteResult:
+async def lower_hand(
+    session: Session, row: AssignmentRow | ValueSubject, activity: StudentActivity
+) -> WriteResult:
     """Take a student out of the help queue, as their staff."""
     return await save_record(
         session,
         LoweredHand(activity.request),
         course=row.course,
-        assignment=row.assignment,
+        assignment=_assignment_of(row),
         student=activity.student,
     )

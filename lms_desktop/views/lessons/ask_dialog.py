@@ -16,7 +16,9 @@ from lms_desktop.client.quizzes.bank.bank import BankQuestion, ItemBank
 from lms_desktop.client.quizzes.bank.shared_questions import find_graded_questions
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.school.lessons import QuestionRound
 from lms_desktop.text.folding import fold_text
+from lms_desktop.views.programming.console import use_code_font
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import (
     ElidedLabel,
@@ -48,6 +50,7 @@ class AskDialog(Dialog):
         page: Page,
         course: CourseRow,
         ask: Callable[[PollQuestion], Awaitable[None]],
+        choose_round: Callable[[], None],
         *,
         is_projected: bool,
     ) -> None:
@@ -72,6 +75,12 @@ class AskDialog(Dialog):
             columns.addWidget(self._build_bank(), 1)
             self.tasks.start(self._load_bank(), on_error=self.show_error)
         self.add(self._build_spoken(), divider(), columns)
+        if page.session.supports(QuestionRound):
+            whole_quiz = button(
+                _("Ask a quiz one by one ..."), "ask_room.round", icon_name="quiz", on_click=self.accept
+            )
+            whole_quiz.clicked.connect(lambda: choose_round())
+            self.footer.insertWidget(0, whole_quiz)
         self.on_submit = self._submit
         self._show_fields()
 
@@ -97,6 +106,10 @@ class AskDialog(Dialog):
         self._text = text_edit("ask_room.text", _("Question"), "", 64)
         self._text.setMaximumHeight(84)
         self._text.setPlaceholderText(_("Question"))
+        self._code = text_edit("ask_room.code", _("Code"), "", 64)
+        self._code.setMaximumHeight(84)
+        self._code.setPlaceholderText(_("Code (optional)"))
+        use_code_font(self._code)
         self._kind = DropDown("ask_room.kind", _("Answer with"))
         self._kind.replace_items(
             [(_("A choice"), "choice"), (_("A number"), "number"), (_("A few words"), "text")]
@@ -121,7 +134,14 @@ class AskDialog(Dialog):
         self._answer_field = form_field(_("Correct answer"), self._answer)
         settings = hbox(form_field(_("Answer with"), self._kind), self._correct_field, self._answer_field)
         return wrap_layout(
-            vbox(label(_("Type a question"), "section"), self._text, settings, self._option_rows, None)
+            vbox(
+                label(_("Type a question"), "section"),
+                self._text,
+                self._code,
+                settings,
+                self._option_rows,
+                None,
+            )
         )
 
     def _show_fields(self) -> None:
@@ -208,7 +228,9 @@ class AskDialog(Dialog):
 
     async def _submit(self) -> None:
         try:
-            await self._ask(self._chosen or self._typed_question())
+            await self._ask(
+                self._chosen or questions.with_code(self._typed_question(), self._code.toPlainText())
+            )
         except Exception:
             self._chosen = None
             raise

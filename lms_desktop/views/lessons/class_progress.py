@@ -96,18 +96,23 @@ class ClassProgress:
         verdicts = counter.verdicts if counter else {}
         if counter is not None:
             self._attendance.add(counter.poll.id, responses)
+        if counter is not None and counter.poll.ends_round:  # The tiles have only the totals then.
+            responses = {}
+            verdicts = {}
         answered = self._attendance.students
         places = {hand.activity.student: place for place, hand in enumerate(self.list_hands(members), 1)}
         tiles = []
         for member in members:
             student = member.person
             response = responses.get(student)
+            total = counter.total(student) if counter else None
             tile = replace(
                 self._build_work_tile(self.state, member),
                 is_here=self.state.is_here(student) or student in answered or self._is_in_quiz(student),
                 hand=places.get(student, 0),
                 answer=counter.poll.describe(response) if counter and response else "",
                 is_correct=verdicts.get(student),
+                total=_("{right} of {count}").format(right=total[0], count=total[1]) if total else "",
             )
             tiles.append(tile)
         return tiles

@@ -72,9 +72,10 @@ class LessonFeed(QObject):
             if step.poll is not None:
                 counter = self.counter
                 if counter is None or counter.poll.id != step.poll.id:
-                    counter = PollCounter(session, step.poll)
+                    counter = PollCounter(session, step.poll, counter)
                 await counter.load(step.poll)
                 await counter.read()
+                await counter.follow_round()
             self.step = step
             self.counter = counter
             self._set_timers()
@@ -114,4 +115,5 @@ class LessonFeed(QObject):
     async def _read(self, counter: PollCounter) -> None:
         with contextlib.suppress(ClientError):  # The status bar reports a lost connection.
             await counter.read()
+            await counter.read_stragglers()
             self.changed.emit()

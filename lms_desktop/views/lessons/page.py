@@ -40,8 +40,10 @@ from lms_desktop.views.lessons.class_progress import ClassProgress, name_compute
 from lms_desktop.views.lessons.feed import LessonFeed
 from lms_desktop.views.lessons.history import PollHistoryDialog
 from lms_desktop.views.lessons.page_turner import PageTurner
-from lms_desktop.views.lessons.poll_panel import KEY_TASK, LessonAction, PollButtons, PollPanel
+from lms_desktop.views.lessons.poll_panel import KEY_TASK, PollButtons, PollPanel
 from lms_desktop.views.lessons.projector import LessonScreen, ProjectorWindow
+from lms_desktop.views.lessons.round_control import ROUND_KEY, LessonAction
+from lms_desktop.views.lessons.round_dialog import RoundDialog
 from lms_desktop.views.lessons.saved_work import SavedWorkDialog
 from lms_desktop.views.lessons.show_menu import fill_show_menu
 from lms_desktop.views.lessons.student_tile import StudentTile
@@ -98,6 +100,7 @@ class LiveLessonPage(Page):
         (N_("Enter"), N_("Open the student's saved work")),
         ("Alt+Enter", N_("Open the student's page")),
         ("PgUp, PgDown", N_("Turn the projected page")),
+        (ROUND_KEY, N_("In a round: reveal, and then ask the next question")),
     )
 
     _course: CourseRow
@@ -187,7 +190,7 @@ class LiveLessonPage(Page):
             "live.history",
             kind="quiet",
             icon_name="history",
-            on_click=lambda: PollHistoryDialog(self, self._course_id).open(),
+            on_click=self._open_history,
         )
         self._tool_labels = {
             tool: tool.text().strip() for tool in (self._collect, self._grade, self._history)
@@ -304,6 +307,7 @@ class LiveLessonPage(Page):
     def close_page(self) -> None:
         self._timer.stop()
         self.feed.stop()
+        self._poll_buttons.round.stop()
         self.screen_view.item.show_item(None)
         super().close_page()
 
@@ -370,8 +374,9 @@ class LiveLessonPage(Page):
         for control in (self._ask, self._shown):
             control.setVisible(can_teach)
             control.setEnabled(not self._is_waiting)
-        is_open = self.feed.step.poll is not None and self.feed.step.poll.is_open
-        if self._ask.property("kind") != (kind := "" if is_open else "primary"):  # Reveal leads meanwhile.
+        poll = self.feed.step.poll
+        has_next_step = (poll is not None and poll.is_open) or self._poll_buttons.round.poll is not None
+        if self._ask.property("kind") != (kind := "" if has_next_step else "primary"):
             restyle(self._ask, kind=kind)
             self._ask.setIcon(icon("question", "on_accent" if kind else "text"))
         self._poll_buttons.setVisible(can_teach and has_poll)
@@ -420,7 +425,15 @@ class LiveLessonPage(Page):
         async def ask(question: PollQuestion) -> None:
             await self._send(partial(teaching.ask, self.session, self._course_id, question))
 
-        AskDialog(self, self._course, ask, is_projected=self._is_projecting).open()
+        AskDialog(self, self._course, ask, self._open_round, is_projected=self._is_projecting).open()
+
+    def _open_round(self) -> None:
+        shown = self.feed.step.item
+        RoundDialog(self, self._poll_buttons.round.player, self._send, shown.plan_id if shown else 0).open()
+
+    def _open_history(self) -> None:
+        can_ask = self._can_teach and not self._is_waiting
+        PollHistoryDialog(self, self._course_id, self._send if can_ask else None).open()
 
     async def _close_poll(self) -> None:
         if self._can_teach and self.feed.step.poll is not None:
@@ -510,7 +523,7 @@ class LiveLessonPage(Page):
     def _lower_hands(self, hands: Sequence[HelpRequest]) -> None:
         async def lower() -> None:
             for hand in hands:
-                await send(self, lower_hand(self.session, hand.row, hand.activity))
+                await send(self, lower_hand(self.session, hand.subject, hand.activity))
             await self._load_class()
 
         if not self.tasks.is_running("lower"):
@@ -524,10 +537,9 @@ class LiveLessonPage(Page):
         """Open the work that a student wants help with, or else the followed one, or else their page."""
         hands = [hand for hand in self._hands if hand.activity.student == tile.student]
         work = self._progress.work
-        if hands and (work is None or work.row.assignment != hands[0].row.assignment):
-            work = await load_grading_list(
-                self.session, assignment=hands[0].row.assignment, students=[tile.student]
-            )
+        about = next((hand.assignment for hand in hands if hand.assignment), 0)
+        if about and (work is None or work.row.assignment != about):
+            work = await load_grading_list(self.session, assignment=about, students=[tile.student])
         row = next((row for row in work.rows if row.student == tile.student), None) if work else None
         if work is None or row is None:
             open_student(self.context, tile.student, tile.name)

@@ -17,6 +17,8 @@ from lms_desktop.views.lessons.feed import LessonFeed
 from lms_desktop.views.lessons.page_turner import REMOTE_KEYS
 from lms_desktop.views.lessons.projected_item import ProjectedItem
 from lms_desktop.views.lessons.projected_pages import MIN_FONT_PX
+from lms_desktop.views.lessons.round_control import LessonAction, RoundControl
+from lms_desktop.views.lessons.round_result import RoundResultView, describe_class_result
 from lms_desktop.views.screen.page import PROJECTED_PROPERTY, PageContext
 from lms_desktop.views.widgets.common import (
     ElidedLabel,
@@ -67,10 +69,14 @@ class LessonScreen(QFrame):
         self._progress = ShareBar(0.25)
         self.chart = PollChart(name, context.session)
         self._key = label("", "strong", tone="success", wrap=True)
+        self._time = label("", "strong", tone="warning")
+        self.round_result = RoundResultView(is_projected=True)
         self._plan = wrap_layout(vbox(gap=4))
-        self._content = wrap_layout(vbox(self.chart, self._key, self._plan, gap=16))
+        self._content = wrap_layout(vbox(self.chart, self._key, self.round_result, self._plan, gap=16))
         self._content.setParent(self)  # It has no layout here, so that large type cannot enlarge the window.
-        self._footer = wrap_layout(vbox(hbox(self._course, self._count, stretch=0), self._progress))
+        self._footer = wrap_layout(
+            vbox(hbox(self._course, self._time, self._count, gap=28, stretch=0), self._progress)
+        )
         self._footer.setParent(self)
         self.item = ProjectedItem(name, context, feed.course_id)
         self.item.setParent(self)
@@ -97,12 +103,17 @@ class LessonScreen(QFrame):
         if not self.item.isHidden():
             return
         self._course.set_full_text(feed.plan.course.content.title if counter else "")
-        for widget in (self.chart, self._count, self._progress):
-            widget.setVisible(counter is not None)
+        ends_round = counter is not None and counter.poll.ends_round
+        for widget in (self.chart, self._time, self._count, self._progress):
+            widget.setVisible(counter is not None and not ends_round)
+        self.round_result.setVisible(ends_round)
         self._plan.setVisible(counter is None)
         if counter is None:
             self._key.hide()
             self._show_plan(feed.plan, feed.step.item)
+        elif ends_round and (result := counter.round_result) is not None:
+            self._key.hide()
+            self.round_result.show_result(result)
         else:
             self._show_poll(counter)
         self._fit_timer.start()
@@ -111,6 +122,10 @@ class LessonScreen(QFrame):
         poll = counter.poll
         result = counter.result
         answered = result.totals.answered
+        if poll.content.round is not None:
+            parts = (poll.heading, describe_class_result(counter.round_result))
+            self._course.set_full_text("  ·  ".join(filter(None, parts)))
+        self._time.setText(counter.countdown.describe())
         self._count.setText(describe_count(answered, counter.class_size))
         self._progress.set_share(answered, counter.class_size)
         bars = result.bars(self._picks.get(poll.id, frozenset()))
@@ -198,6 +213,7 @@ class ProjectorWindow(QWidget):
         self._tasks = TaskScope(context.messages)
         self._feed = LessonFeed(self, context, course)
         self.lesson = LessonScreen(context, self._feed, "projector.lesson")
+        self._round = RoundControl(self, context.session, self._feed, self._act)
         self.setLayout(vbox(self.lesson))
         shortcut(self, "Esc", self.close)
         for keys, step in REMOTE_KEYS.items():  # Some desktops activate this window.
@@ -216,6 +232,12 @@ class ProjectorWindow(QWidget):
     def _turn(self, step: int) -> None:
         if not self.lesson.item.isHidden():
             self.lesson.item.turn(step)
+        elif step > 0:
+            self._round.advance()
+
+    def _act(self, action: LessonAction) -> None:
+        if not self._tasks.is_running("act"):
+            self._tasks.start(action(), key="act")
 
     def _on_screen_removed(self, screen: QScreen) -> None:
         """Continue in projector mode, because the class may now see the teacher's own window.
@@ -240,6 +262,7 @@ class ProjectorWindow(QWidget):
 
     def closeEvent(self, event: QCloseEvent) -> None:
         self._feed.stop()
+        self._round.stop()
         self.lesson.item.show_item(None)
         self._tasks.cancel()
         super().closeEvent(event)

@@ -2,10 +2,10 @@
 
 import asyncio
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 
-from PySide6.QtCore import QEvent, QObject, QSize, Qt
+from PySide6.QtCore import QEvent, QObject, QSize, Qt, QTimer
 from PySide6.QtGui import QKeyEvent
 from PySide6.QtWidgets import QFrame, QGridLayout, QLabel, QLineEdit, QPushButton, QWidget
 
@@ -17,6 +17,7 @@ from lms_desktop.client.lessons.own_answer import OwnPollAnswer
 from lms_desktop.client.lessons.steps import BAR_NAME, SHOWN_ITEM_CAPTION, LessonStep, Poll, load_images
 from lms_desktop.client.plan.plan_labels import item_icon
 from lms_desktop.i18n import _
+from lms_desktop.views.lessons.hand_button import HandButton
 from lms_desktop.views.quizzes.items.item_text import ItemText, spoken_item_text
 from lms_desktop.views.screen.item_routes import item_route
 from lms_desktop.views.screen.page import PageContext
@@ -30,6 +31,7 @@ from lms_desktop.views.widgets.common import (
     icon_button,
     label,
     named,
+    pill,
     reserve_space,
     restyle,
     vbox,
@@ -42,6 +44,9 @@ from lms_desktop.views.widgets.tasks import TaskScope
 
 FOCUS_KEY = "F8"
 RETRY_S = 1.0
+TICK_MS = 250
+LAST_SECONDS = 5
+"""From here on, the countdown stands out, and a screen reader mentions it once."""
 MAX_HEIGHT_SHARE = 0.45
 """A longer question scrolls, so that the page stays usable."""
 SHORT_OPTION = 24
@@ -77,7 +82,7 @@ class _PollArea(ScrollPage):
 class LessonBar(QFrame):
     """It never takes the focus by itself. A click on an option leaves the focus where the student types."""
 
-    def __init__(self, context: PageContext) -> None:
+    def __init__(self, context: PageContext, current_assignment: Callable[[], int | None]) -> None:
         super().__init__()
         named(self, "lesson_bar", _(BAR_NAME))
         self._context = context
@@ -86,6 +91,7 @@ class LessonBar(QFrame):
         self._poll: Poll | None = None
         self._answer: OwnPollAnswer | None = None
         self._dismissed: Poll | None = None
+        self._is_quiet = False
         self._options: list[tuple[QPushButton, QLabel]] = []
         self._field: QLineEdit | None = None
         self._send: QPushButton | None = None
@@ -101,31 +107,57 @@ class LessonBar(QFrame):
         self._dismiss = icon_button("close", "lesson_bar.dismiss", _("Hide the question"), self._hide_poll)
         self._dismiss.setFixedSize(24, 24)
         self._area = _PollArea()
-        header = hbox(self._heading, self._status, reserve_space(self._dismiss), stretch=0)
+        self._total = pill("", "accent")
+        self._time = pill()
+        self._ticks = QTimer(self, interval=TICK_MS)
+        self._ticks.timeout.connect(self._show_time)
+        header = hbox(
+            self._heading, self._status, self._total, self._time, reserve_space(self._dismiss), stretch=0
+        )
         self._poll_box = wrap_layout(vbox(header, self._area, gap=2))
-        self.setLayout(vbox(self._poll_box, self._item_row, gap=8, margins=(24, 8, 24, 10)))
+        self.hand = HandButton(context, current_assignment)
+        self._caption = label(_(BAR_NAME), "muted")
+        step = vbox(self._poll_box, self._item_row, self._caption, gap=8)
+        row = hbox(step, self.hand, gap=12, margins=(24, 8, 24, 10), stretch=0)
+        row.setAlignment(self.hand, Qt.AlignmentFlag.AlignBottom)
+        self.setLayout(row)
 
     @property
     def is_empty(self) -> bool:
-        return self._poll_box.isHidden() and self._item_row.isHidden()
+        return self._poll_box.isHidden() and self._item_row.isHidden() and self.hand.isHidden()
+
+    def set_quiet(self, is_quiet: bool) -> None:
+        """Offer nothing but the hand, as during an attempt at a quiz."""
+        self._is_quiet = is_quiet
+        self.show_parts()
+
+    def show_parts(self) -> None:
+        """Show the parts that have something to offer."""
+        poll = self.step.poll
+        self._poll_box.setVisible(poll is not None and poll != self._dismissed and not self._is_quiet)
+        self._item_row.setVisible(self.step.item is not None and not self._is_quiet)
+        self._caption.setVisible(self._poll_box.isHidden() and self._item_row.isHidden())
+        self.hand.setVisible(self.hand.course is not None)
+        self.hand.show_state()
 
     def show_step(self, step: LessonStep) -> None:
         """Show a step. The bar's owner decides whether the bar itself is visible."""
         before = self.step
         self.step = step
-        self._item_row.setVisible(step.item is not None)
+        self.hand.follow(step.course)
+        self.show_parts()
         if step.item is not None:
             self._item_icon.set_icon(item_icon(step.item), "accent")
             self._item_title.set_full_text(step.item.title)
             self._open.setAccessibleName(_("Open {title}").format(title=step.item.title))
             if before.item is None or before.item.plan_id != step.item.plan_id:
-                announce(self, _("Now in class: {title}").format(title=step.item.title))
+                announce(self._item_row, _("Now in class: {title}").format(title=step.item.title))
         poll = step.poll
         earlier = self._poll
         self._poll = poll
-        self._poll_box.setVisible(poll is not None and poll != self._dismissed)
         if poll is None:
             self.tasks.cancel()
+            self._ticks.stop()
             self._answer = None
             self._clear()
         elif earlier is None or (earlier.course, earlier.id) != (poll.course, poll.id):
@@ -136,10 +168,10 @@ class LessonBar(QFrame):
     def _start_poll(self, poll: Poll) -> None:
         self.tasks.cancel()
         self._answer = OwnPollAnswer(self._context.session, poll, self._answer)
-        self._heading.set_full_text(poll.heading)
         self._build(poll, ())
         hint = _("Press {key} to answer.").format(key=FOCUS_KEY) if poll.is_open else ""
-        announce(self, f"{poll.heading}: {spoken_item_text(poll.text)} {hint}")
+        if not poll.ends_round:
+            announce(self._poll_box, f"{poll.heading}: {spoken_item_text(poll.text)} {hint}")
         self.tasks.start(self._load_answer(self._answer, poll), key="refresh")
         if poll.content.blob is not None:
             self.tasks.start(self._load_images(poll))
@@ -155,7 +187,8 @@ class LessonBar(QFrame):
         await self._load_answer(
             answer, poll
         )  # first, because another computer may have the answer that counts
-        announce(self, self._status.text())
+        outcome = poll.heading if poll.ends_round else self._status.text()
+        announce(self._poll_box, f"{outcome} {self._total.text()}".strip())
 
     async def _load_images(self, poll: Poll) -> None:
         with contextlib.suppress(ClientError):  # Their descriptions stay in their place.
@@ -229,9 +262,30 @@ class LessonBar(QFrame):
             self._send.setEnabled(poll.is_open)
             if not poll.is_open:
                 self._field.setText(answer.response.value() if answer.response else "")
-        self._status.setText(text)
+        self._heading.set_full_text(poll.heading)
+        self._status.setText("" if poll.ends_round else text)
         restyle(self._status, tone=tone)
+        self._total.setText(answer.describe_total())
+        self._total.setVisible(bool(self._total.text()))
+        self._area.setHidden(poll.ends_round)
         self._dismiss.setVisible(not poll.is_open)
+        self._show_time()
+
+    def _show_time(self) -> None:
+        left_s = self._answer.countdown.left_s if self._answer else None
+        self._time.setVisible(left_s is not None)
+        if not left_s:
+            self._ticks.stop()
+        elif not self._ticks.isActive():
+            self._ticks.start()
+        if self._answer is None or left_s is None:
+            return
+        self._time.setText(self._answer.countdown.describe())
+        tone = "warning" if left_s <= LAST_SECONDS else ""
+        if tone != (self._time.property("tone") or ""):
+            restyle(self._time, tone=tone)
+            if tone and not self._answer.is_sent:
+                announce(self._time, self._time.text())
 
     def _choose(self, position: int, _is_checked: bool = False) -> None:
         if self._answer is not None and self._poll is not None and self._poll.is_open:
@@ -265,7 +319,7 @@ class LessonBar(QFrame):
 
     def _hide_poll(self) -> None:
         self._dismissed = self._poll
-        self._poll_box.hide()
+        self.show_parts()
         self.setVisible(not self.is_empty)
 
     def _open_item(self) -> None:
@@ -273,8 +327,9 @@ class LessonBar(QFrame):
             self._context.navigate(item_route(self.step.plan, self.step.item))
 
     def focus_first(self) -> None:
-        """Move the focus to the answer, or else to the shown item."""
-        controls = (self._field, *(option for option, _letter in self._options), self._dismiss, self._open)
+        """Move the focus to the answer, or else to the shown item or the hand."""
+        options = (option for option, _letter in self._options)
+        controls = (self._field, *options, self._dismiss, self._open, self.hand.button)
         for control in controls:
             if control is not None and control.isVisible() and control.isEnabled():
                 control.setFocus(Qt.FocusReason.TabFocusReason)
@@ -283,7 +338,7 @@ class LessonBar(QFrame):
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """While the focus is in the bar, an option's letter or number chooses it."""
         for position, (option, _letter) in enumerate(self._options):
-            if event.text().upper() in (option_letter(position), str(position + 1)):
+            if option.isVisible() and event.text().upper() in (option_letter(position), str(position + 1)):
                 option.setFocus(Qt.FocusReason.TabFocusReason)  # A screen reader then says what was chosen.
                 self._choose(position)
                 return

@@ -101,6 +101,7 @@ class PageContext:
         scan_imports: The current or last import of scans, by assignment. Stopped on lock.
         group_filters: The ID of the group that each course's pages show, by course. None shows all.
         shell: The parent for a window that outlives the page.
+        is_hand_in_bar: Whether the lesson's bar offers Raise hand in a course, so that its pages need not.
         projected_answers: The typed answers that the teacher has picked for the projector, by poll ID.
         scratch_copies: The programs that were last typed outside any workspace. Cleared on lock.
     """
@@ -126,6 +127,7 @@ class PageContext:
     shell: QWidget
     toggle_projector: Callable[[], None]
     is_projecting: Callable[[], bool]
+    is_hand_in_bar: Callable[[int], bool]
     plan_views: dict[int, PlanViewState] = field(default_factory=dict)
     scan_imports: dict[int, ScanImportJob] = field(default_factory=dict)
     group_filters: dict[int, int | None] = field(default_factory=dict)
@@ -272,6 +274,9 @@ class Page(QWidget):
 
     def on_outbox_item(self, item: OutboxItem) -> None:
         """Called when one of the user's outbox items changes state."""
+
+    def on_hand_changed(self) -> None:
+        """Called when the lesson's bar takes over Raise hand or gives it back, and when it is used there."""
 
     def on_files_edited(self) -> None:
         """Called when the user's edited working copies or workspaces may have changed."""

@@ -50,5 +50,5 @@ class RaisedHandsIndicator:
             announce(self.button, text)
 
     def _open_lesson(self) -> None:
-        first = self._hands[0].row
-        self._context.navigate(Route("live", first.course, item=first.assignment))
+        first = self._hands[0]
+        self._context.navigate(Route("live", first.subject.course, item=first.assignment or None))

@@ -126,9 +126,10 @@ class Shell(QWidget):
             shell=self,
             toggle_projector=self.toggle_projector,
             is_projecting=lambda: self.is_projecting,
+            is_hand_in_bar=lambda course: self.lesson_bar.hand_course == course,
         )
         self.local_work = LocalWorkTracker(session, self.context.workspaces)
-        self.lesson_bar = LessonBarSlot(self.context)
+        self.lesson_bar = LessonBarSlot(self.context, lambda: self.page)
         session.confirm_commands = partial(confirm_commands, self, self.context)
         self._exam = ExamMode(self, self.context, self._on_exam_changed)
         self._jobs = BackgroundJobs(self, self.context, self.tasks, lambda: self.page is not None)
@@ -282,7 +283,7 @@ class Shell(QWidget):
 
     def _allow_lesson_bar(self) -> None:
         is_busy = self.page is not None and self.page.needs_full_attention
-        self.lesson_bar.set_allowed(not (self.is_in_exam or is_busy))
+        self.lesson_bar.restrict(is_in_exam=self.is_in_exam, is_busy=is_busy)
 
     @property
     def is_in_exam(self) -> bool:
@@ -469,6 +470,7 @@ class Shell(QWidget):
     def refresh_edited_files(self) -> None:
         """Update the status after another program has saved a working copy."""
         self.tasks.start(self._scan_local_work(), key="edited")
+        self.lesson_bar.update_visibility()  # Staff may have lowered a hand.
         if self.page is not None:
             self.page.on_files_edited()
             self.refresh_status()

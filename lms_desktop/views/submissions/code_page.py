@@ -144,6 +144,10 @@ class CodePage(EditorPage):
         self._closed.set_message("" if deadline.accepts_submissions else deadline.late_policy_text())
         self._late.set_message(deadline.late_warning(), "warning")
 
+    def on_hand_changed(self) -> None:
+        if self.is_loaded:
+            self._show_status()
+
     def on_files_edited(self) -> None:
         """Follow other programs' changes, and the progress of syncing."""
         if self.is_loaded:
@@ -159,6 +163,7 @@ class CodePage(EditorPage):
         if self.workspace.buffers.is_dirty:
             self._status_timer.start()
         self._problems.set_message(describe_problems(self.workspace), "warning")
+        self._hand.setHidden(self.context.is_hand_in_bar(self.workspace.row.course))
         relabel(self._hand, _("Lower hand") if self._reporter.hand else _("Raise hand"))
 
     def _on_moved(self) -> None:

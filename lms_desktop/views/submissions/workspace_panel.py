@@ -225,6 +225,7 @@ class WorkspacePanel(QWidget):
         relabel(self._edit, _("Continue &working") if is_started else _("Start &working"))
         relabel(self._submit, _("Submit program") if self._is_program else _("Submit workspace"))
         relabel(self._open, _("Open folder") if self._is_program else action)
+        self._hand.setHidden(self._page.context.is_hand_in_bar(workspace.row.course))
         relabel(self._hand, _("Lower hand") if self._reporter.hand else _("Raise hand"))
         self._queued.set_message(
             _("Your hand is raised. You are in the queue for help.") if self._reporter.hand else ""

@@ -155,12 +155,13 @@ def test_a_student_who_waits_for_her_quiz_score_is_asked_too(open_app):
     quiz = omar.run(open_exam(staff, course, key=sample_quiz()))
     omar.run(teaching.ask(staff, course, text_question("Which sort is stable?", "Merge sort")))
     mia = open_app("B").sign_in("mia")
-    bar = mia.find("lesson_bar")
+    field = mia.find("lesson_bar.answer")
     go(mia, Route("assignment", quiz.assignment))
     mia.press("quiz.start")
-    mia.wait_until(lambda: bar.isHidden() and getattr(mia.page, "view", None) is not None)
+    mia.wait_until(lambda: not field.isVisible() and getattr(mia.page, "view", None) is not None)
+    assert mia.find("lesson_bar.hand").isEnabled()
     mia.run(mia.page.view.attempt.submit())
-    mia.wait_until(bar.isVisible)
+    mia.wait_until(field.isVisible)
     assert mia.page.view.done.isVisible()
 
 
