@@ -50,10 +50,10 @@ class SavedWorkDialog(Dialog):
             control.clicked.connect(lambda _checked=False, action=action: action())
             self.footer.insertWidget(position, control)
         route = copy_route(UnsubmittedWork(work.row.assignment, row.student), "run")
-        self._run = button(_("&Run"), "saved_work.run", icon_name="play", on_click=self.accept)
-        self._run.clicked.connect(lambda: page.context.navigate(route))
-        self.view.add_tool(self._run)
-        self._run.hide()
+        self._run_button = button(_("&Run"), "saved_work.run", icon_name="play", on_click=self.accept)
+        self._run_button.clicked.connect(lambda: page.context.navigate(route))
+        self.view.add_tool(self._run_button)
+        self._run_button.hide()
         self.finished.connect(lambda _result: self.view.close_file())
         self.tasks.start(self._load(work, row), on_error=self.show_error)
 
@@ -73,7 +73,7 @@ class SavedWorkDialog(Dialog):
         self._files.replace_items([(file.entry.name, saved.files.index(file)) for file in files])
         self._files.setCurrentIndex(0)
         self._files.show()
-        self._run.setVisible(any(is_program(file.entry.name) for file in files))
+        self._run_button.setVisible(any(is_program(file.entry.name) for file in files))
         await self._show_file()
 
     async def _show_file(self) -> None:

@@ -135,7 +135,7 @@ class CopyPage(EditorPage):
 
     def _restart(self) -> None:
         self.context.scratch_copies.pop(self._request.origin, None)
-        self.redirected.emit(copy_route(self._request.origin, file=self.source.name))
+        self.replaced_by.emit(copy_route(self._request.origin, file=self.source.name))
 
     def _save_file(self) -> None:
         name = self.source.name
@@ -160,7 +160,7 @@ class ValidationDialog(Dialog):
         page = named(CopyPage(self._context, route), "validation.editor", route.title)
         page.project_button.hide()
         page.setMinimumHeight(min(DIALOG_EDITOR_HEIGHT, self._available_size().height() * 3 // 4))
-        page.redirected.connect(self._restart)
+        page.replaced_by.connect(self._restart)
         self.add(page)
         page.refresh()
         return page

@@ -155,7 +155,7 @@ class Page(QWidget):
     rerouted = Signal(object)
     """Emitted with the `Route` that now leads to this page, for example once a new item has an ID."""
 
-    redirected = Signal(object)
+    replaced_by = Signal(object)
     """Emitted with a `Route` whose page takes the place of this one, so that Back skips this one."""
 
     loaded = Signal()

@@ -328,7 +328,7 @@ class Shell(QWidget):
         self.page.retitled.connect(self._header.title.set_full_text)
         self.page.loaded.connect(self._announce_page)
         self.page.rerouted.connect(self._on_rerouted)
-        self.page.redirected.connect(self._show_page)
+        self.page.replaced_by.connect(self._show_page)
         self.page.attention_changed.connect(self._allow_lesson_bar)
         self._route = route
         self._allow_lesson_bar()
