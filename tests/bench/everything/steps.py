@@ -207,6 +207,14 @@ async def _ask_class(app: TimedWindow) -> None:
     )
 
 
+async def _start_round(app: TimedWindow) -> None:
+    await import_module("tests.support.courses.lessons").start_round(app.session, app.ids["course"], 5)
+
+
+def _round_step(name: str, button: str) -> Step:
+    return Step(name, lambda _app: _find(button).click(), quiet_s=0.8, needs="lessons.rounds")
+
+
 def _show(name: str, key: str, **options: Any) -> Step:
     async def show(app: TimedWindow) -> None:
         items = (item for item in app.page.feed.plan.items if item.record == app.ids[key])
@@ -283,6 +291,10 @@ _TEACHER = (
     Step("project_stop", _stop_projecting, quiet_s=0.8, needs="lessons.projected"),
     visit("lesson", "live", "course", "open", quiet_s=0.8, needs="lessons"),
     Step("lesson_ask", _ask_class, quiet_s=0.8, needs="lessons"),
+    Step("round_start", _start_round, quiet_s=0.8, needs="lessons.rounds"),
+    _round_step("round_reveal", "live.reveal"),
+    _round_step("round_next", "live.next"),
+    _round_step("round_end", "live.close"),
     Step("projector", lambda app: app.window.shell.toggle_projector(), quiet_s=0.8, needs="lessons"),
 )
 _GRADER = (
