@@ -1,6 +1,5 @@
 """What a form knows of the student's last submission, so that it can tell a draft from a copy of that."""
 
-import contextlib
 from typing import Self
 
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
@@ -20,7 +19,7 @@ class LastVersion(Record):
     Attributes:
         time: When it reached the school, in Unix ms, or 0 if there is none. This identifies it.
         answer: The SHA-256 of its typed answer, or b"".
-        has_attachments: It has files besides that answer.
+        has_attachments: It has files besides that answer, or cannot be opened to find out.
         is_submitted: It counts, which a withdrawn or rejected version does not.
     """
 
@@ -52,7 +51,8 @@ async def load_last_version(session: Session, details: AssignmentDetails) -> Las
     time = max((row.timestamp for row in (details.last_version, current) if row), default=0)
     files: tuple[FileEntry, ...] = ()
     is_answer_attached = False
-    with contextlib.suppress(CannotDecryptError, NodeRequestError):  # It must not keep her from submitting.
+    is_submitted = bool(details.pending) or (current is not None and current is details.last_version)
+    try:
         if details.pending and (arrival := await load_arrival_receipt(session, item=details.pending[0])):
             time = max(time, arrival.time)
             files = arrival.files
@@ -60,6 +60,7 @@ async def load_last_version(session: Session, details: AssignmentDetails) -> Las
             content = await decrypt_own_details(session, details.last_version)
             files = content.files
             is_answer_attached = content.is_answer_attached
+    except CannotDecryptError, NodeRequestError:  # It must not keep her from submitting.
+        return LastVersion(time, has_attachments=True, is_submitted=is_submitted)
     answers = [file.sha256 for file in files if file.name == ANSWER_FILE_NAME and not is_answer_attached]
-    is_submitted = bool(details.pending) or (current is not None and current is details.last_version)
     return LastVersion(time, b"".join(answers), len(files) > len(answers), is_submitted)

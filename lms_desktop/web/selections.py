@@ -30,7 +30,7 @@ from lms_desktop.client.files.preflight import (
 )
 from lms_desktop.client.submissions.submit import attachment_names
 from lms_desktop.client.submissions.typed_answers import describe_renaming
-from lms_desktop.file_types import FileType, file_type
+from lms_desktop.file_types import FileType, file_type, image_format
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import RequiredFile
 from lms_desktop.school.limits import MAX_SUBMISSION_BYTES
@@ -76,6 +76,7 @@ class SelectedFile(Record):
         is_photo: It has a location, is a large JPEG or HEIC, or is from the camera and has Exif data.
         turns: Quarter turns clockwise.
         unlocated: The SHA-256 of its copy without a location, if it has one and cannot be decoded.
+        keeps_name: A page number before its name would stop it from meeting a requirement.
     """
 
     id: str
@@ -86,6 +87,7 @@ class SelectedFile(Record):
     turns: Count = 0
     unlocated: Annotated[bytes, Since(4)] = b""
     is_from_camera: Annotated[bool, Since(4)] = False
+    keeps_name: Annotated[bool, Since(4)] = False
 
     @property
     def name(self) -> str:
@@ -183,14 +185,15 @@ class StoredSelection(Record):
         elif self.format is PhotoFormat.PDF and self.images:
             images = [_as_pdf(self.images, self.pdf_name or DEFAULT_PDF_NAME)]
         else:
-            images = [_as_file(image, self.format) for image in self.images]
+            images = [_as_file(image, self.format) for image in self.images if not image.keeps_name]
+            other_files += [image for image in self.images if image.keeps_name]
         names = [image.checked.file.name for image in images]
         if names != sorted(names):
             names = [self._unnumbered(image) for image in images]
             digits = max(2, len(str(len(names))))
             names = [f"{number:0{digits}}_{name}" for number, name in enumerate(names, 1)]
         others = [_as_file(file, self.format) for file in other_files]
-        names = portable_paths([*(file.name for file in other_files), *names])
+        names = portable_paths([*(file.checked.file.name for file in others), *names])
         return [
             file._replace(checked=_renamed(file.checked, name))
             for file, name in zip([*others, *images], names, strict=True)
@@ -258,6 +261,9 @@ class SelectionStore:
         with contextlib.suppress(FileWriteError):  # On a full device, she can still edit her text.
             await self._storage.write({await self._base_key(assignment): encode(base)})
 
+    async def forget_base(self, assignment: int) -> None:
+        await self._storage.write({await self._base_key(assignment): None})
+
     async def add(
         self,
         assignment: int,
@@ -278,7 +284,7 @@ class SelectionStore:
             name = _choose_name(file, source, taken, required)
             if name is None:
                 return ""
-            added, contents = await self._prepare(ChosenFile(name, file.data), source)
+            added, contents = await self._prepare(ChosenFile(name, file.data), source, required)
             replaced = taken.get(fold_name(name))
             if replaced is None:
                 await self._save_checked(replace(selection, files=(*selection.files, added)), contents)
@@ -326,12 +332,15 @@ class SelectionStore:
                     name = next(each for each in _numbered(other.name) if fold_name(each) not in taken)
                     taken.add(fold_name(name))
                     chosen[fold_name(file.name)] = _with_name(other, name)
-                added, stored = await self._prepare(file, FileSource.LAST_VERSION)
+                added, stored = await self._prepare(file, FileSource.LAST_VERSION, required)
                 earlier.append(added)
                 contents |= stored
             selection = replace(selection, files=(*earlier, *chosen.values()), carried=carried)
             was_one_pdf = any(file.name == DEFAULT_PDF_NAME for file in earlier)
-            if was_one_pdf and selection.format is PhotoFormat.REDUCED:
+            had_images = any(file.reduced for file in earlier)
+            if had_images and not chosen:  # They were separate files, even if a PDF is required.
+                selection = replace(selection, format=PhotoFormat.REDUCED)
+            elif was_one_pdf and not had_images and selection.format is PhotoFormat.REDUCED:
                 selection = replace(selection, format=PhotoFormat.PDF)
             await self._save_checked(selection, contents)
 
@@ -362,7 +371,7 @@ class SelectionStore:
     async def discard(self, assignment: int) -> None:
         """Delete the chosen files, unless they are being sent, and forget from where the draft started."""
         async with self._lock:
-            await self._storage.write({await self._base_key(assignment): None})
+            await self.forget_base(assignment)
             selection = await self._load(assignment)
             if selection and not selection.upload:
                 await self._save(replace(selection, files=()))
@@ -414,17 +423,21 @@ class SelectionStore:
         """Return an image's thumbnail, not rotated, or None if it has just been removed."""
         return await self._storage.read(f"{await self._contents_prefix(assignment)}{file_id}/thumbnail")
 
-    async def _prepare(self, file: ChosenFile, source: FileSource) -> tuple[SelectedFile, dict[str, bytes]]:
+    async def _prepare(
+        self, file: ChosenFile, source: FileSource, required: Sequence[RequiredFile]
+    ) -> tuple[SelectedFile, dict[str, bytes]]:
         """Check and reduce a file. Returns its record, and the contents to store with it."""
         selected = await asyncio.to_thread(_check, file, self._folder)
         is_kept = source is FileSource.LAST_VERSION
         selected = replace(selected, original=replace(selected.original, is_carried_over=is_kept))
         selected = replace(selected, is_from_camera=source is FileSource.CAMERA)
+        selected = replace(selected, keeps_name=_breaks_requirement(file.name, f"01_{file.name}", required))
         contents = {f"{selected.id}/original": file.data}
-        if file_type(file.name) is not FileType.IMAGE:
+        has_image_name = file_type(file.name) is FileType.IMAGE
+        if not (has_image_name or image_format(file.data)):  # A photo can be "a.jfif", "a.dng" or just "a".
             return selected, contents
         media_type = reduced_type(file.name)
-        image = await self._photos.reduce(file.data, media_type, 0)
+        image = await self._photos.reduce(file.data, media_type, 0) if has_image_name else None
         unlocated = None if is_kept else remove_location(file.data)
         if image is None and unlocated and not selected.problem:
             contents[f"{selected.id}/reduced"] = unlocated
@@ -559,9 +572,12 @@ def _numbered(name: str) -> Iterator[str]:
 
 def _is_name_required(name: str, required: Iterable[RequiredFile]) -> bool:
     """Return whether a file would stop meeting a requirement if it were numbered."""
-    numbered = next(_numbered(name))
+    return _breaks_requirement(name, next(_numbered(name)), required)
+
+
+def _breaks_requirement(name: str, new_name: str, required: Iterable[RequiredFile]) -> bool:
     return any(
-        matches_requirements([each], name) and not matches_requirements([each], numbered) for each in required
+        matches_requirements([each], name) and not matches_requirements([each], new_name) for each in required
     )
 
 

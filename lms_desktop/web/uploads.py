@@ -37,7 +37,7 @@ from lms_desktop.client.errors import (
 from lms_desktop.client.files.destinations import FileDestination
 from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.client.files.preflight import check_count, check_size
-from lms_desktop.client.session import Session
+from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.client.submissions.receipts import load_arrival_receipt
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.submissions.submit import (
@@ -422,14 +422,23 @@ class UploadQueue:
         )
 
     async def _would_replace_unseen(self, session: Session, upload: StoredUpload) -> bool:
-        """Return whether the current version came from another device, after the form was last updated."""
+        """Return whether a version came from another device after the form was last updated.
+
+        At night, that version is still waiting at the gateway.
+        """
         if upload.replaces_ms is None or upload.stage is UploadStage.DELIVERED:
             return False
+        # The outbox is asked first, so that a version that commits meanwhile is found in the ledger.
+        waiting = await list_waiting_versions(session, upload.assignment)
+        items = await session.outbox() if waiting else ()
         rows = await session.query(list_submission_versions, upload.assignment, session.person.number, ())
+        times = {row.client_session: row.timestamp for row in rows if row.is_current and not row.is_collected}
+        for item in items:
+            if item.arrival is not None and (command_id := CommandRef(*item.key)) in waiting:
+                times[command_id.client_session] = ArrivalProof.parse(item.arrival).time
         arrivals = await self.arrivals(upload.assignment)
         own = {upload.client_session, *(Envelope.parse(each.envelope).client_session for each in arrivals)}
-        later = [row for row in rows if row.is_current and row.timestamp > upload.replaces_ms]
-        return any(not row.is_collected and row.client_session not in own for row in later)
+        return any(arrived > upload.replaces_ms and sender not in own for sender, arrived in times.items())
 
     async def _send(
         self, session: Session, upload_id: str, upload: StoredUpload, delivery: _Delivery

@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.submissions.form_labels import SUBMIT_OWN_WORK
 from lms_desktop.client.submissions.team_work import load_team_versions
 from lms_desktop.school.gradebook.gradebook import list_submission_times
 from lms_desktop.school.submissions.submissions import list_submissions_by_id
@@ -52,6 +53,10 @@ async def test_a_partner_reads_the_work_and_annotations_until_they_are_removed(
             page = await tab.open(f"assignment/{work.assignment}")
             assert "submitted for you" in page
             assert "8.25" in page
+            copy = await app.screens.load(f"#/assignment/{work.assignment}", 3_600)
+            assert copy is not None
+            assert SUBMIT_OWN_WORK in copy.text
+            assert "Your own work has not arrived yet" in copy.text, "page.css shows it beside unsent work"
             assert await session.query(list_submission_times, submissions)
             assert not await session.query(list_submissions_by_id, submissions)
             page = await tab.follow("View annotations on version 1")

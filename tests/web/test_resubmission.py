@@ -11,13 +11,14 @@ from lms_desktop.client.audit.rejections import load_staff_notices
 from lms_desktop.client.courses.file_requirements import parse_requirements
 from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.school.courses.assignments import SubmissionType
+from lms_desktop.trust.receipts import FileReceipt
 from tests.client import pdfs
 from tests.e2e.lab import HOUR_MS, Classroom
 from tests.gateway.caddy import run_caddy
 from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.async_tests import async_test
 from tests.support.grades.gradebook import edit
-from tests.web.chromium import open_phone, see, tap, wait_for_status
+from tests.web.chromium import open_phone, see, tap, wait_for_status, wait_until_cached
 from tests.web.photos import camera_photo, has_position, plain_photo
 from tests.web.sample_content import add_essay
 from tests.web.school_work import at_school, read_version, submit_at_school, wait_until_at_school
@@ -136,6 +137,16 @@ async def test_text_from_school_is_never_hidden_or_silently_replaced_through_a_t
             await discard_draft(page)
             await expect(edit_button).to_be_visible()
             await expect_submitted(page)
+
+            # The receipt is stored with the screen.
+            await wait_until_cached(page)
+            await go_offline(page, gateway)
+            await page.reload()
+            await expect_submitted(page)
+            async with page.expect_download() as download:
+                await tap(page, "Download receipt")
+            receipt = FileReceipt.parse((await (await download.value).path()).read_bytes())
+            await see(page, receipt.signed.code)
 
 
 @async_test

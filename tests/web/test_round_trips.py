@@ -57,7 +57,7 @@ async def test_screens_send_independent_queries_together(classroom: Classroom, t
             "to do": 2,
             "course": 3,
             "assignment": 3,
-            "graded assignment": 4,
+            "graded assignment": 6,  # including its receipt, which is stored with it
             "grades": 2,
             "course grades": 4,
             "totals": 4,

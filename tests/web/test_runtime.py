@@ -30,7 +30,7 @@ async def submit(page: Page, assignment: int, name: str, text: str) -> None:
     script = """async ([assignment, name, text]) => {
         const { call } = await import("./runtime.js");
         await call("submission.add_files", { assignment, title: name, files: [new File([text], name)] });
-        await call("submission.submit_files", { assignment, note: "" });
+        await call("submission.submit_files", { assignment, with_text: false });
     }"""
     await page.evaluate(script, [str(assignment), name, text])
 

@@ -13,8 +13,10 @@ from lms_desktop.client.home_access.devices import load_devices, revoke_device
 from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.web.screens.selection import required_pdf_name
 from lms_desktop.web.uploads import ChosenFile
+from tests.client import pdfs
 from tests.e2e.lab import Classroom, submit_file
 from tests.support.async_tests import async_test
+from tests.support.grades.gradebook import edit
 from tests.support.polling import eventually
 from tests.web.phone import ESSAY, paired_phone
 from tests.web.photos import camera_photo, has_position, save_image
@@ -228,3 +230,48 @@ async def test_a_full_offline_or_removed_phone_says_what_a_resubmission_lacks_an
         await app.pair(await phone.link(1))
         assert "diary" not in await tab.open() + await tab.open("")
         assert not [key for key, value in phone.storage.items() if b"diary" in value or b"Private" in value]
+
+
+@async_test
+async def test_images_with_required_names_are_not_numbered(classroom: Classroom) -> None:
+    work = classroom.assignment
+    await edit(classroom, work, required_files=parse_requirements("front.jpg, back*.jpg"))
+    names = ["front.jpg", "back1.jpg", "red.jpg", "blue.jpg"]
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        await (tab := Tab(app)).open(f"assignment/{work}")
+        photo = camera_photo("red", SMALL)
+        assert "All required files are included" in await tab.choose(*(ChosenFile(n, photo) for n in names))
+        await tab.press("Submit", note="")
+        (files,) = await phone.submitted()
+        assert [file.name for file in files] == ["01_red.jpg", "02_blue.jpg", "back1.jpg", "front.jpg"]
+
+
+@async_test
+async def test_a_photo_loses_its_location_whatever_its_name(classroom: Classroom) -> None:
+    photo = camera_photo("red", SMALL)
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        await (tab := Tab(app)).open(f"assignment/{classroom.assignment}")
+        await tab.choose(ChosenFile("1000004211", photo), ChosenFile("page.jfif", photo))
+        await tab.press("Submit", note="")
+        (files,) = await phone.submitted()
+        assert {file.name: has_position(file.data) for file in files} == {
+            "1000004211": False,
+            "page.jfif": False,
+        }
+
+
+@async_test
+async def test_opening_the_last_version_adds_none_of_its_images_to_its_pdf(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    work = classroom.assignment
+    await edit(classroom, work, required_files=parse_requirements("report.pdf"))
+    report = ChosenFile("report.pdf", pdfs.sample(tmp_path).read_bytes())
+    figure = ChosenFile("figure.png", save_image(Image.new("RGB", SMALL), "PNG"))
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        await app.uploads.add(work, "Essay", [figure, report])
+        await phone.submitted()
+        await (tab := Tab(app)).open(f"assignment/{work}")
+        await tab.press("Add the files of your last version")
+        assert "figure.png" in tab.root.text
+        assert await app.selections.load_changed() == {}

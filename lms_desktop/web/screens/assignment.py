@@ -2,11 +2,12 @@
 
 import asyncio
 from collections.abc import Sequence
+from typing import Final
 
 from lms_desktop.assessment.rubrics import Rubric, RubricAssessment
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.file_requirements import format_hints, format_requirements
-from lms_desktop.client.errors import InvalidInputError, NodeRequestError
+from lms_desktop.client.errors import CannotDecryptError, ClientError, InvalidInputError, NodeRequestError
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_datetime, format_due, format_exact_time, is_local_time
@@ -32,7 +33,12 @@ from lms_desktop.client.submissions.form_labels import (
     UNSUBMIT_PROMPT,
     form_heading,
 )
-from lms_desktop.client.submissions.receipts import describe_collection, load_arrival_receipt, load_receipt
+from lms_desktop.client.submissions.receipts import (
+    ReceiptDetails,
+    describe_collection,
+    load_arrival_receipt,
+    load_receipt,
+)
 from lms_desktop.client.submissions.submit import list_rejected_submissions
 from lms_desktop.client.submissions.team_work import TeamVersion
 from lms_desktop.client.submissions.unread_assignments import mark_assignment_seen
@@ -40,7 +46,7 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.school.years import CourseScope
-from lms_desktop.trust.receipts import ArrivalReceipt
+from lms_desktop.trust.receipts import ArrivalReceipt, FileReceipt
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (
     Content,
@@ -81,6 +87,11 @@ from lms_desktop.web.screens.scripts import summary_part
 from lms_desktop.web.screens.selection import encode_rules, required_pdf_name
 from lms_desktop.web.screens.submission import FormInputs
 from lms_desktop.wire import encode
+
+MAX_STORED_RECEIPT_BYTES: Final = 50_000
+"""A receipt that lists hundreds of files would make its screen too large to store, so it is downloaded."""
+RECEIPT_WAIT_S: Final = 4.0
+"""A new receipt can wait for a computer that has just been switched off, but the form must not."""
 
 
 async def show(app: App, assignment: int, *, is_grade_first: bool = False) -> Element:
@@ -267,6 +278,11 @@ async def _work(app: App, details: api.AssignmentDetails, known_arrival: int) ->
     """
     session = await app.session()
     current = details.current_version
+    last, team, current_receipt = await asyncio.gather(
+        load_last_version(session, details),
+        _partners_card(session, details),
+        _current_receipt(app, current) if current and not details.pending else asyncio.sleep(0),
+    )
     content: list[Content] = []
     # page.css shows it while a newer version waits to be sent, which only the form's part knows.
     earlier = storable(h("p.if-unsent", _("This is your earlier version. The new one has not arrived yet.")))
@@ -278,17 +294,20 @@ async def _work(app: App, details: api.AssignmentDetails, known_arrival: int) ->
         if arrival and details.deadline.status.availability.is_past_closing(arrival.time):
             note = _("It arrived after the closing date. It does not count unless staff accept it.")
         waiting = _("The receipt is not available yet.")
-        proof = (h("p", note), _arrival(session, arrival)) if arrival else h("p", waiting)
+        proof = storable(
+            h("div.stack", h("p", note), _arrival(session, arrival)) if arrival else h("p", waiting)
+        )
         content.append(card("", _done_heading(labels.receipt_heading()), earlier, proof, id="submitted"))
     elif current:
         heading = _done_heading(labels.receipt_heading(is_collected=current.is_collected))
-        content.append(card("", heading, earlier, _current_version(details, current), id="submitted"))
+        withdrawal = _unsubmit_control(details, current)
+        content.append(card("", heading, earlier, storable(current_receipt), withdrawal, id="submitted"))
     sent = part("assignment.sent_since", "uploads", assignment=details.row.assignment, time=known_arrival)
-    last = await load_last_version(session, details)
     form = storable_with_dates(lambda: _form(details, last), lambda: _form(details, last, sent))
-    team = await _partners_card(session, details)
     if details.deadline.status.is_shared and details.deadline.accepts_submissions and not details.pending:
-        content += [team, disclosure(_(SUBMIT_OWN_WORK), form)]
+        unsent = storable(h("p.if-unsent", _("Your own work has not arrived yet.")))
+        own_work = h("details", storable(h("summary", _(SUBMIT_OWN_WORK))), h("div.stack", form))
+        content += [team, unsent, own_work]
     else:
         content += [form, team]
     if not details.pending:
@@ -366,14 +385,24 @@ def _done_heading(text: str) -> Element | None:
     return storable(h("h2.done", icon("check-circle"), text, data_announce=True))
 
 
-def _current_version(details: api.AssignmentDetails, version: SubmissionRow) -> Content:
+async def _current_receipt(app: App, version: SubmissionRow) -> Element:
+    """Build a receipt that can be stored with its screen, or else a part that waits for one."""
+    session = await app.session()
+    try:
+        async with asyncio.timeout(RECEIPT_WAIT_S):
+            return _signed_receipt(session, await load_receipt(session, version=version, timeout_s=0))
+    except CannotDecryptError, NodeRequestError, TimeoutError:
+        for arrival in await app.uploads.arrivals(version.assignment):
+            if arrival.time == version.timestamp and not version.rejection:
+                return _arrival(session, arrival)
+    return part("assignment.receipt", "changed", assignment=version.assignment, submission=version.submission)
+
+
+def _unsubmit_control(details: api.AssignmentDetails, version: SubmissionRow) -> Content:
     key = {"assignment": version.assignment, "submission": version.submission}
     warning = h("p", details.deadline.unsubmit_text(version.number))
     withdraw = h("div.actions", button(_("Unsubmit"), call("assignment.unsubmit", **key), "undo", "danger"))
-    return (
-        part("assignment.receipt", "changed", **key),
-        details.deadline.can_unsubmit and disclosure(_(UNSUBMIT_PROMPT), warning, withdraw),
-    )
+    return details.deadline.can_unsubmit and disclosure(_(UNSUBMIT_PROMPT), warning, withdraw)
 
 
 def _form(details: api.AssignmentDetails, last: LastVersion, sent: Element | None = None) -> Element:
@@ -396,7 +425,7 @@ def _form(details: api.AssignmentDetails, last: LastVersion, sent: Element | Non
         title=content.title,
         pdf_name=required_pdf_name(required),
         inputs=FormInputs.of(content).value,
-        submitted=details.versions[0].number if details.versions else 0,
+        submitted=(details.versions[0].number if details.versions else 0) + len(details.pending),
         can_reuse=bool(details.versions) and not details.pending,
         rules=encode_rules(content),
         last=str(last),
@@ -453,11 +482,21 @@ async def receipt(app: App, *, assignment: str, submission: str) -> Element:
     version = await _find_version(session, assignment, submission)
     try:
         signed = await load_receipt(session, version=version)
+    except CannotDecryptError as error:  # Trying again does not help.
+        return h("p.muted", str(error))
     except NodeRequestError as error:
         if error.code not in ("no_receipt", "rejected"):
             raise
         return h("p.muted", str(error))
-    action = call("assignment.save_receipt", assignment=assignment, submission=submission)
+    return _signed_receipt(session, signed)
+
+
+def _signed_receipt(session: Session, signed: ReceiptDetails) -> Element:
+    version = signed.version
+    raw = signed.raw.hex() if len(signed.raw) <= MAX_STORED_RECEIPT_BYTES else ""
+    action = call(
+        "assignment.save_receipt", assignment=version.assignment, submission=version.submission, raw=raw
+    )
     time = format_exact_time(version.timestamp, session.zone)
     return _receipt(
         signed.short_code, time, signed.details.files, action, describe_collection(session, signed)
@@ -493,10 +532,16 @@ def _receipt(
     )
 
 
-async def save_receipt(app: App, *, assignment: str, submission: str) -> Effect:
-    session = await app.session()
-    signed = await load_receipt(session, version=await _find_version(session, assignment, submission))
-    return Effect(download=(f"receipt-{signed.short_code}.lms", signed.raw))
+async def save_receipt(app: App, *, assignment: str, submission: str, raw: str) -> Effect:
+    """Download a receipt. The school's is preferred to `raw`, as more computers may have signed it since."""
+    try:
+        session = await app.session()
+        data = (await load_receipt(session, version=await _find_version(session, assignment, submission))).raw
+    except ClientError:
+        if not raw:
+            raise
+        data = bytes.fromhex(raw)
+    return Effect(download=(f"receipt-{FileReceipt.parse(data).signed.code}.lms", data))
 
 
 async def save_arrival(app: App, *, raw: str) -> Effect:

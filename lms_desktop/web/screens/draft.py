@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple, Self
 
 from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileError, InvalidInputError
+from lms_desktop.client.submissions.answer_autosaves import DIVIDER
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.i18n import N_, _
@@ -52,14 +53,14 @@ class FormDraft:
         selection: It may be just a copy of the last version's files.
         is_started: See `BrowserAnswer`.
         is_based: She has been given the last version's files, or has declined them.
-        is_left_out: The last version was submitted without `text`.
+        is_behind: `text` was typed before the last version was submitted, or without knowing of it.
     """
 
     text: str
     selection: StoredSelection | None
     is_started: bool
     is_based: bool
-    is_left_out: bool
+    is_behind: bool
 
     @property
     def changed_selection(self) -> StoredSelection | None:
@@ -71,7 +72,8 @@ class FormDraft:
         return bool(self.text or self.changed_selection)
 
 
-async def load_draft(app: App, assignment: str, last: LastVersion) -> FormDraft:
+async def load_draft(app: App, assignment: str, last: LastVersion, submitted: int = 0) -> FormDraft:
+    """Load a draft. `submitted` is the number of the student's latest version, if it is known."""
     answer = await app.answers.open(int(assignment))
     text = await unsubmitted_text(app, assignment)
     selection = (await app.selections.load_all()).get(int(assignment))
@@ -80,7 +82,8 @@ async def load_draft(app: App, assignment: str, last: LastVersion) -> FormDraft:
         selection = None
     typed = answer.autosave.answer
     text = text if last.differs_from(typed) else ""
-    return FormDraft(text, selection, answer.is_started, is_based, bool(text) and last.omits(typed))
+    is_behind = last.omits(typed) or (last.is_submitted and typed.submitted < submitted)
+    return FormDraft(text, selection, answer.is_started, is_based, bool(text) and is_behind)
 
 
 async def unsubmitted_text(app: App, assignment: str) -> str:
@@ -120,6 +123,34 @@ async def _fetch_last_version(
     files = [ChosenFile(file.name, await stored.read(file)) for file in wanted]
     is_typed = not (takes_files and stored.is_answer_attached)
     return SubmittedWork.split(files, stored.note, has_box=has_box and is_typed)
+
+
+async def compare_text(app: App, *, assignment: str, submitted: str) -> Element | None:
+    """Warn of text that `is_behind`. Only text that includes the last version's is safe to submit."""
+    warning = _("The text below is not what you submitted, and may be older.")
+    warning += " " + _("Submitting it replaces your last version.")
+    try:
+        work = await _fetch_last_version(app, assignment, has_box=True, takes_files=False)
+    except ClientError:
+        return banner(warning, "warning")
+    if work.text.strip() in (await app.answers.open(int(assignment))).autosave.answer.text:
+        text = _("Your last version was submitted without the changes below. Submit again to include them.")
+        return banner(text, "warning")
+    action = call("draft.add_last_text", assignment=assignment, submitted=submitted)
+    add = button(_("Add the text of your last version"), action)
+    return h("div.group", banner(warning, "warning"), h("div.actions", add))
+
+
+async def add_last_text(app: App, *, assignment: str, submitted: str) -> Effect:
+    """Put the last version's text below the draft, as if the two had been merged."""
+    work = await _fetch_last_version(app, assignment, has_box=True, takes_files=False)
+    answer = await app.answers.open(int(assignment))
+    typed = answer.autosave.answer.text
+    if work.text.strip() not in typed:
+        answer.autosave.edit(DIVIDER.join(filter(None, (typed, work.text))), int(submitted))
+        answer.is_started = True
+    app.emit("uploads")
+    return Effect()
 
 
 async def carry_over(

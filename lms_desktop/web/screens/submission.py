@@ -47,7 +47,7 @@ from lms_desktop.web.screens.selection import (
     problem_banners,
     required_files,
 )
-from lms_desktop.web.selections import FileSource, StoredSelection
+from lms_desktop.web.selections import DraftBase, FileSource, StoredSelection
 from lms_desktop.web.uploads import ChosenFile, UploadStatus
 
 
@@ -77,10 +77,6 @@ async def _uploads(app: App, assignment: str) -> list[UploadStatus]:
     return [upload for upload in await app.uploads.list() if upload.assignment == int(assignment)]
 
 
-async def _selection(app: App, assignment: str) -> StoredSelection | None:
-    return (await app.selections.load_all()).get(int(assignment))
-
-
 async def form(  # noqa: PLR0913 - stored screens call it by these names
     app: App,
     *,
@@ -105,7 +101,7 @@ async def form(  # noqa: PLR0913 - stored screens call it by these names
     kind = FormInputs(inputs)
     key = {"assignment": assignment, "title": title, "pdf_name": pdf_name}
     version = LastVersion.parse(last)
-    draft = await load_draft(app, assignment, version)
+    draft = await load_draft(app, assignment, version, int(submitted))
     if sent := await _uploads(app, assignment):
         return _status(sent[0], call("submission.edit", upload=sent[0].id, inputs=inputs, **key))
     can_reuse = can_reuse or bool(await app.uploads.last_delivered(int(assignment)))
@@ -126,8 +122,11 @@ async def form(  # noqa: PLR0913 - stored screens call it by these names
     if takes_files:
         problems = list_problems(selection, rules, has_answer=has_box)
         content.append(await _files(app, key, rules, selection, reuse if can_reuse else None))
-        if is_open and can_reuse and not draft.is_based:
-            content.append(part("draft.carry_over", "resumed", has_box=has_box, **context))
+        if is_open and not draft.is_based:
+            carried = part("draft.carry_over", "resumed", has_box=has_box, **context)
+            # Another device's version cannot be opened while it waits at the gateway.
+            left_out = version.has_attachments and banner(_(FILES_LEFT_OUT), "warning")
+            content.append(carried if can_reuse else left_out)
         if problems:
             content.append(problem_banners(problems))
         elif selection is not None or (has_box and can_reuse):
@@ -144,10 +143,8 @@ async def form(  # noqa: PLR0913 - stored screens call it by these names
 
 def _text(draft: FormDraft, assignment: str, submitted: str, *, has_box: bool) -> Content:
     if has_box:
-        warning = _(
-            "Your last version was submitted without the changes below. Submit again to include them."
-        )
-        return draft.is_left_out and banner(warning, "warning"), box_part(assignment, submitted)
+        warning = part("draft.compare_text", "uploads", "resumed", assignment=assignment, submitted=submitted)
+        return draft.is_behind and warning, box_part(assignment, submitted)
     advice = _(
         "This assignment needs files, so you can finish and submit this text only on a school computer."
     )
@@ -275,7 +272,8 @@ async def submit(  # noqa: PLR0913 - the page passes each of the form's fields b
         warning = await carry_over(app, rules=rules, last=last, has_box=text is not None, **key)
     if await _uploads(app, assignment):  # or has done so meanwhile
         return Effect()
-    selection = await _selection(app, assignment) if takes_files else None
+    version = LastVersion.parse(last)
+    selection = (await load_draft(app, assignment, version)).selection if takes_files else None
     data = text.encode() if text and text.strip() else b""
     # Submit may have been pressed while a file was still being added.
     if problems := list_problems(selection, rules, has_answer=bool(data)):
@@ -283,7 +281,7 @@ async def submit(  # noqa: PLR0913 - the page passes each of the form's fields b
     if data or selection is None:
         check_answer(text or "", accepts_files=takes_files)
     note = await app.load_autosave(f"note/{assignment}") if note is None else note
-    replaces_ms = LastVersion.parse(last).time if last else None
+    replaces_ms = version.time if last else None
     notice = ""
     if selection is not None:
         notice = await app.selections.submit(int(assignment), note, data, replaces_ms)
@@ -313,7 +311,10 @@ async def submit_files(app: App, *, assignment: str, with_text: bool) -> Effect:
     """Queue the chosen files with the saved comment, and the saved answer if `with_text`."""
     autosave = f"note/{assignment}"
     answer = (await unsubmitted_text(app, assignment)).encode() if with_text else None
-    notice = await app.selections.submit(int(assignment), await app.load_autosave(autosave), answer)
+    note = await app.load_autosave(autosave)
+    # No screen shows the last version here, so the files replace only the one from which they started.
+    base = await app.selections.load_base(int(assignment)) or DraftBase()
+    notice = await app.selections.submit(int(assignment), note, answer, base.time or 0)
     await app.save_autosave(autosave, "")
     return Effect(notice)
 
@@ -387,6 +388,9 @@ async def retry(app: App, *, upload: str) -> Effect:
 
 
 async def discard(app: App, *, upload: str) -> Effect:
+    for each in await app.uploads.list():
+        if each.id == upload:  # The next draft needs the last version's files again.
+            await app.selections.forget_base(each.assignment)
     await app.uploads.discard(upload)
     return Effect()
 
