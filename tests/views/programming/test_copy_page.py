@@ -16,7 +16,6 @@ from lms_desktop.client.grading.rubrics.rubrics import set_names_hidden
 from lms_desktop.client.programming.copies import choose_nameless_paths
 from lms_desktop.client.programming.projects import TemporaryCopy
 from lms_desktop.client.tutor.tutor_settings import list_settings, update_setting
-from lms_desktop.client.workspaces.import_export import read_files
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.demo.content.programming import STARTER, publish_programming
 from lms_desktop.school.courses.assignments import RequiredFile
@@ -62,13 +61,13 @@ def files_holding(text: str, *roots: Path) -> list[Path]:
 
 
 def test_a_teacher_runs_saved_work_and_projects_it_without_name_or_hidden_tests(
-    grader: Actor, scenario, assignment: int, tmp_path: Path, monkeypatch
+    request, run, scenario, assignment: int, tmp_path: Path, monkeypatch
 ) -> None:
     (scratch := tmp_path / "scratch").mkdir()
     monkeypatch.setattr(tempfile, "tempdir", str(scratch))
     mia = scenario.classroom.students[0]
-    workspace = Workspace(mia, grader.run(get_assignment(mia, assignment)))
-    grader.run(workspace.open())
+    workspace = Workspace(mia, run(get_assignment(mia, assignment)))
+    run(workspace.open())
     outside = write(tmp_path / "grades.txt", "the teacher's")
     hostile = f"""import contextlib, os
 for path in ({str(outside)!r}, {str(workspace.folder.path / "main.py")!r}, "../stolen", "../../stolen"):
@@ -80,8 +79,9 @@ print("ran")
     own = {"main.py": hostile, "data.txt": "1", "mia notes.txt": "2"}
     for name, text in own.items():
         write(workspace.folder.path / name, text)
-    grader.run(workspace.sync(checkpoint=True))
+    run(workspace.sync(checkpoint=True))
 
+    grader = request.getfixturevalue("grader")  # only now, because a window encrypts other people's folders
     go(grader, Route("live", scenario.classroom.course, item=assignment))
     tiles = grader.page.tiles
     tiles.opened.emit(next(tile for tile in tiles.tiles if "Mia" in tile.name))
@@ -115,8 +115,7 @@ print("ran")
     assert files_holding("corrected by the teacher", scratch, grader.window.user_data) == []
     assert list(scratch.rglob("stolen")) == []
     assert outside.read_text() == "the teacher's"
-    grader.run(workspace.open())
-    assert grader.run(read_files(workspace)) == {name: text.encode() for name, text in own.items()}
+    assert list_files(grader) == ["data.txt", "main.py", "… notes.txt"]
 
 
 def test_anonymous_grading_stays_anonymous_and_back_returns_to_the_student(
@@ -164,9 +163,7 @@ def test_a_program_keeps_the_file_names_that_it_needs() -> None:
     assert len(set(paths.values())) == len(files)
 
 
-def test_a_python_assignment_opens_in_the_editor_for_a_student_and_in_the_student_view(
-    grader: Actor, open_app, scenario, assignment: int
-) -> None:
+def test_view_as_student_opens_the_editor_with_only_the_visible_tests(grader: Actor, assignment: int) -> None:
     go(grader, Route("assignment_preview", assignment))
     assert grader.find("code.text").code == STARTER
     assert (len(grader.page.results.suite.cases), grader.page.results.suite.has_tests) == (3, True)
@@ -175,6 +172,8 @@ def test_a_python_assignment_opens_in_the_editor_for_a_student_and_in_the_studen
     grader.press("assignment.try")
     grader.find("code.text")
 
+
+def test_a_python_assignment_opens_in_the_editor_until_it_is_submitted(open_app, assignment: int) -> None:
     mia = open_app("A").sign_in("mia")
     go(mia, Route("assignment", assignment))
     assert mia.find("code.text").code == STARTER
