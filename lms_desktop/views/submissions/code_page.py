@@ -42,10 +42,11 @@ STATUS_DELAY_MS = 300  # between looks at a file that waits to be written
 
 
 class CaretPlace(NamedTuple):
-    """Where the student was typing, so that Back and unlocking return there."""
+    """Where the student was typing and what Run ran, so that Back and unlocking return there."""
 
     name: str
     position: int
+    program: str = ""
 
 
 class CodePage(EditorPage):
@@ -125,9 +126,11 @@ class CodePage(EditorPage):
         if not isinstance(place, CaretPlace) or place.name not in names:
             required = self.workspace.row.content.required_files
             starters = {file.entry.name for file in self.workspace.state.files if file.is_starter}
-            own = [name for name in names if is_program(name) and name not in starters]
+            output = self.workspace.state.output_names(self.workspace.row.content)
+            own = [name for name in names.keys() - starters - output if is_program(name)]
             place = CaretPlace(choose_first_file(own or names, self.results.suite, required), 0)
-        await self.source.show_file(place.name)
+        self.source.program = place.program
+        await self.source.show_file(place.name, keeps_program=bool(place.program))
         if (editor := self.source.editor) is not None:
             editor.move_caret(place.position)
 
@@ -168,7 +171,7 @@ class CodePage(EditorPage):
 
     def _on_moved(self) -> None:
         if (editor := self.source.editor) is not None:
-            place = CaretPlace(self.source.name, editor.textCursor().position())
+            place = CaretPlace(self.source.name, editor.textCursor().position(), self.source.program)
             self.rerouted.emit(Route("code", self._route.key, self._route.title, place))
 
     async def _save(self) -> None:

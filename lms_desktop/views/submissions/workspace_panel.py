@@ -409,12 +409,14 @@ def _unsubmitted_text(workspace: Workspace, submitted: PreparedSubmission | None
     if submitted is None or submitted.previous is None:
         return ""
     hashes = {file.sha256 for file in submitted.previous_files}
+    output = workspace.state.output_names(workspace.row.content)
     names = [
         file.entry.name
         for file in import_export.files_to_submit(workspace.state.files, workspace.row.content)
         if not file.is_starter
         and file.time > submitted.previous.queued_at
         and file.entry.sha256 not in hashes
+        and file.entry.name not in output
     ]
     text = _("Changed since you submitted: {names}. Submit again to include the changes.")
     return text.format(names=summarize_names(names)) if names else ""

@@ -73,6 +73,10 @@ def test_run_keeps_its_program_when_an_error_opens_a_module(open_app, tmp_path):
     )
     student.wait_until(lambda: student.page.source.name == "sums.py")
     assert button.text().strip() == "Run main.py"
+    student.lock()
+    student.unlock("zofia")
+    button = student.find("code.run")
+    assert (student.page.source.name, button.text().strip()) == ("sums.py", "Run main.py")
     assert "NameError" in run(student)
     choose_file(student, "sums.py")
     student.wait_until(lambda: button.text().strip() == "Run sums.py")
