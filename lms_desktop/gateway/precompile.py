@@ -110,7 +110,7 @@ def _collect_bytecode(folder: Path) -> Files:
     """Read the `__pycache__` folders, without the sources' times, so that builds are reproducible."""
     compiled = {}
     for path in folder.rglob("__pycache__/*.pyc"):
-        module = path.name.rsplit(".", 2)[0]  # as in "due.cpython-314.pyc"
+        module = path.name.rsplit(".", 3)[0]  # as in "due.cpython-314.opt-2.pyc"
         source = path.parent.with_name(f"{module}.py")
         bytecode = bytearray(path.read_bytes())
         bytecode[_PYC_MTIME] = bytes(4)

@@ -10,7 +10,8 @@ function mountLibrary(FS) {
   FS.mount(FS.filesystems.NODEFS, { root: join(import.meta.dirname, "python") }, "/library");
 }
 
-const pyodide = await loadPyodide({ env: { PYTHONPATH: "/library" }, fsInit: mountLibrary });
+// As with `python -OO`, docstrings and assertions are left out, which makes the first download smaller.
+const pyodide = await loadPyodide({ env: { PYTHONPATH: "/library", PYTHONOPTIMIZE: "2" }, fsInit: mountLibrary });
 pyodide.runPython(`
 import sys
 imported_at_start = [getattr(module, "__file__", None) or "" for module in sys.modules.values()]
@@ -23,4 +24,7 @@ import py_compile
 for path in imported_at_start:
     if path.startswith("/library/"):
         py_compile.compile(path, doraise=True)
+for name, module in list(sys.modules.items()):
+    if name.startswith("lms_desktop.trust."):  # Its assertions guard keys and nonces, so they stay.
+        py_compile.compile(module.__file__, module.__spec__.cached, doraise=True, optimize=0)
 `);
