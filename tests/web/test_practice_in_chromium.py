@@ -46,6 +46,15 @@ async def choose(page: Page, options: dict[str, str]) -> None:
         await page.get_by_role("combobox", name=name).select_option(label=option)
 
 
+async def wait_until_stored(page: Page) -> None:
+    """Wait for the taps so far. Drawing the round again takes its turn after them."""
+    script = """async () => {
+        const { call } = await import("./runtime.js");
+        await call("practice_round.body", { round_route: location.hash.slice(2) });
+    }"""
+    await page.evaluate(script)
+
+
 async def answer_online(page: Page) -> None:
     await expect(page.get_by_role("img", name="Orbit")).to_have_js_property("naturalWidth", 900)
     await page.get_by_role("radio", name="Mercury").tap()
@@ -68,10 +77,12 @@ async def answer_online(page: Page) -> None:
     await check(page, "Correct: 2 / 2")
     for animal in ("owl", "bat", "owl"):
         await page.get_by_role("checkbox", name=animal).tap()
+    await wait_until_stored(page)
 
 
 async def answer_offline(page: Page) -> None:
     await expect(page.get_by_role("checkbox", name="bat")).to_be_checked()
+    assert not await page.get_by_role("checkbox", name="owl").is_checked()
     await page.get_by_role("checkbox", name="whale").tap()
     await check(page, "Correct: 2 / 2")
     await choose(page, {"France": "Paris", "Norway": "Oslo"})
