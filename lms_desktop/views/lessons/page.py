@@ -11,11 +11,9 @@ from PySide6.QtWidgets import QHBoxLayout, QMenu
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.groups import load_course_groups
 from lms_desktop.client.courses.plan import PlanItem
-from lms_desktop.client.errors import CannotDecryptError, ClientError, InvalidInputError
+from lms_desktop.client.errors import CannotDecryptError, ClientError, InvalidInputError, NodeRequestError
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
-from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
-from lms_desktop.client.grading.release.automatic_release import set_automatic_release
 from lms_desktop.client.lessons import teaching
 from lms_desktop.client.lessons.class_state import (
     list_followable_work,
@@ -39,13 +37,13 @@ from lms_desktop.views.lessons.ask_dialog import AskDialog
 from lms_desktop.views.lessons.class_progress import ClassProgress, name_computer
 from lms_desktop.views.lessons.feed import LessonFeed
 from lms_desktop.views.lessons.history import PollHistoryDialog
+from lms_desktop.views.lessons.menus import add_progress_menu, add_quiz_actions, fill_show_menu
 from lms_desktop.views.lessons.page_turner import PageTurner
 from lms_desktop.views.lessons.poll_panel import KEY_TASK, PollButtons, PollPanel
 from lms_desktop.views.lessons.projector import LessonScreen, ProjectorWindow
 from lms_desktop.views.lessons.round_control import ROUND_KEY, LessonAction
 from lms_desktop.views.lessons.round_dialog import RoundDialog
 from lms_desktop.views.lessons.saved_work import SavedWorkDialog
-from lms_desktop.views.lessons.show_menu import fill_show_menu
 from lms_desktop.views.lessons.student_tile import StudentTile
 from lms_desktop.views.lessons.tiles import ClassTiles
 from lms_desktop.views.programming.copy_route import copy_route
@@ -245,7 +243,7 @@ class LiveLessonPage(Page):
         self._followable = {row.assignment: row for row in rows}
         try:
             await self._progress.follow(self._followable.get(self._followed))
-        except CannotDecryptError as error:  # The lesson goes on without this work.
+        except (CannotDecryptError, NodeRequestError) as error:  # The lesson goes on without this work.
             await self._progress.follow(None)
             self.messages.error(error, "live.follow")
 
@@ -349,7 +347,10 @@ class LiveLessonPage(Page):
         shown = self.feed.step.item
         if work is None or self._is_projecting or (shown and shown.record == work.row.assignment):
             return ""
-        return work.row.content.title
+        return self._shorten(work.row.content.title)
+
+    def _shorten(self, title: str) -> str:
+        return self.fontMetrics().elidedText(title, Qt.TextElideMode.ElideRight, SHOWN_TITLE_PX)
 
     def _show_queue(self) -> None:
         hands = self._hands
@@ -394,7 +395,7 @@ class LiveLessonPage(Page):
         item = self.feed.step.item
         # The title of work for selected students can name them.
         if item is not None and (is_private or not item.summary.selected_only):
-            title = self.fontMetrics().elidedText(item.title, Qt.TextElideMode.ElideRight, SHOWN_TITLE_PX)
+            title = self._shorten(item.title)
             text = _("&Showing: {title}").format(title=escape_mnemonics(title))
         relabel(self._shown, text + "   ")  # room for the menu's arrow
         waiting = _(
@@ -460,31 +461,8 @@ class LiveLessonPage(Page):
             return
         quiz = self._progress.quiz
         if quiz is not None:
-            self._add_quiz_actions(menu, quiz.results)
-        choices = QMenu(_("Progress in"), menu)
-        menu.addMenu(choices)
-        titles = {number: row.content.title for number, row in self._followable.items()}
-        followed = self._followed if self._followed in titles else 0
-        for number, title in {0: _("No assignment"), **titles}.items():
-            action = choices.addAction(escape_mnemonics(title), partial(self._follow_work, number))
-            action.setObjectName(f"live.follow.{number}")
-            action.setCheckable(True)
-            action.setChecked(number == followed)
-
-    def _add_quiz_actions(self, menu: QMenu, results: QuizResults) -> None:
-        quiz = results.quiz
-        attempts = partial(self.context.navigate, Route("coursework", quiz.assignment))
-        menu.addAction(_("Attempts"), attempts).setObjectName("live.attempts")
-        if self._can_teach and not quiz.settings.practice:
-            is_on = results.release.is_automatic
-            switch = partial(set_automatic_release, self.session, quiz, is_on=not is_on)
-            action = menu.addAction(
-                _("Release scores as they arrive"), lambda: self.tasks.start(send(self, switch()))
-            )
-            action.setObjectName("live.automatic")
-            action.setCheckable(True)
-            action.setChecked(is_on)
-        menu.addSeparator()
+            add_quiz_actions(menu, self, quiz.results, can_release=self._can_teach)
+        add_progress_menu(menu, self._followable, self._followed, self._follow_work)
 
     def _follow_work(self, assignment: int) -> None:
         self._followed = assignment

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from functools import partial
+from typing import cast
 
 from PySide6.QtCore import QEvent, QObject, Qt, QTimer
 from PySide6.QtGui import QCloseEvent, QGuiApplication, QResizeEvent, QScreen
@@ -225,7 +226,7 @@ class ProjectorWindow(QWidget):
         self._screen = screen
         self.setScreen(screen)
         self.setGeometry(screen.geometry())
-        QGuiApplication.instance().screenRemoved.connect(self._on_screen_removed)
+        cast(QGuiApplication, QGuiApplication.instance()).screenRemoved.connect(self._on_screen_removed)
         self.showFullScreen()
         self._tasks.start(self._feed.load())
 

@@ -10,9 +10,10 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.attendance.lesson_end import end_lesson
 from lms_desktop.client.courses.course import add_assignment, edit_material, get_assignment, get_material
-from lms_desktop.client.errors import NodeUnreachableError
+from lms_desktop.client.errors import NodeRequestError, NodeUnreachableError
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.lessons import teaching
 from lms_desktop.client.lessons.questions import choice_question
 from lms_desktop.client.overview.class_answers import Correctness
@@ -193,6 +194,16 @@ def test_a_shown_quiz_fills_the_tiles_and_stays_on_them_on_another_computer(omar
         assert find_tile(teacher, "Mia").figure == "2 / 2"
     choose(other, "live.more", "live.follow.0")
     assert find_tile(other, "Mia").answers == ()
+
+
+def test_the_lesson_opens_although_its_quiz_is_out_of_reach(omar):
+    course_id = omar.page.course_id
+    quiz = omar.run(open_exam(omar.window.session, course_id, key=sample_quiz("short_answer")))
+    with patch.object(QuizScorer, "load", side_effect=NodeRequestError("unavailable", "The key is away.")):
+        omar.window.shell.navigate(Route("live", course_id, item=quiz.assignment))
+        omar.wait_for_text("The key is away.")
+        omar.wait_until(lambda: not omar.page.tasks.is_running("load"))
+    assert omar.page.tiles.isVisible()
 
 
 def test_scores_are_released_on_any_page_and_after_unlocking(omar):
