@@ -222,7 +222,7 @@ async def test_a_typed_question_is_added_to_a_quiz_once(classroom):
 async def test_a_round_goes_on_elsewhere_when_the_teachers_computer_dies_as_the_leader(lab):
     first, second, third = lab.school.nodes[:3]
     lab.instructor = await sign_in(lab.school, "omar", first)
-    lab.students = [await sign_in(lab.school, name, third) for name in ("mia", "yusuf")]
+    lab.students = [await sign_in(lab.school, each.person.username, third) for each in lab.students[:2]]
     await play(lab, await start_round(lab.instructor, lab.course, 2), 1, 0)
     await answer_poll(lab.students[0], 1)
     first.kill()
