@@ -10,7 +10,7 @@ from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.client.lessons.questions import number_question, text_question, with_code
 from lms_desktop.client.lessons.steps import Poll
 from lms_desktop.client.lessons.totals import count_answers
-from lms_desktop.client.lessons.verdicts import TimedAnswer, Verdict, is_correct, judge
+from lms_desktop.client.lessons.verdicts import PollVerdict, TimedAnswer, is_correct, judge
 from lms_desktop.school.lessons import LessonPoll
 
 TWELVE = Numeric((NumericAnswer("12"),))
@@ -57,7 +57,9 @@ def test_an_answer_with_a_later_time_counts_only_if_reveal_already_had_it(also_i
     poll = LessonPoll(text_question().prompt, 0, ended_at=1_000, also_in_time=also_in_time)
     answers = [TimedAnswer(1_500, arrived_at, typed("Paris")), TimedAnswer(800, 9_000, typed("Rome"))]
     expected = (
-        Verdict(typed("Paris"), True) if counts else Verdict(typed("Rome"), False, has_late_answer=True)
+        PollVerdict(typed("Paris"), True)
+        if counts
+        else PollVerdict(typed("Rome"), False, has_late_answer=True)
     )
     assert judge(poll, PARIS, answers) == expected
 

@@ -15,7 +15,7 @@ from lms_desktop.client.autosaves.latest_values import ReceivedValue, read_repli
 from lms_desktop.client.autosaves.synced_autosaves import ValueSubject, decrypt_saved
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.lessons.steps import Poll
-from lms_desktop.client.lessons.verdicts import TimedAnswer, Verdict, judge
+from lms_desktop.client.lessons.verdicts import PollVerdict, TimedAnswer, judge
 from lms_desktop.client.quizzes.timing import cluster_time, elapsed_s
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.latest_values import GetValues
@@ -77,7 +77,7 @@ class AnswerCollector:
         self._query = GetValues(ANSWER_TOPIC, poll.id, student)
         self._versions: dict[int, tuple[int, int]] = {}
         self._answers: dict[int, dict[int, TimedAnswer]] = {}  # by student and time
-        self._judged: tuple[Poll, AnyBody | None, dict[int, Verdict]] | None = None
+        self._judged: tuple[Poll, AnyBody | None, dict[int, PollVerdict]] | None = None
         self.arrived_s: dict[int, float] = {}
         self.is_reachable = True
         self.has_read = False
@@ -90,7 +90,7 @@ class AnswerCollector:
         """Return the times of the answers that claim to have been given after `time` (Unix ms)."""
         return sorted({given_at for own in self._answers.values() for given_at in own if given_at > time})
 
-    def verdicts(self, poll: Poll, key: AnyBody | None) -> dict[int, Verdict]:
+    def verdicts(self, poll: Poll, key: AnyBody | None) -> dict[int, PollVerdict]:
         """Return the verdict on everyone who has answered. `poll` is the poll's latest version."""
         if self._judged is None or self._judged[:2] != (poll, key):  # Scoring typed answers takes a while.
             verdicts = {

@@ -12,7 +12,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 
 
-class Countdown:
+class PollCountdown:
     """Runs on the monotonic clock once started, so a change of leader or of the time does not affect it."""
 
     def __init__(self) -> None:

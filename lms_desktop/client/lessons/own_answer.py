@@ -17,10 +17,10 @@ from lms_desktop.client.autosaves.synced_autosaves import ValueSubject, encrypt_
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.lessons.answers import MAX_EARLIER_ANSWERS, AnswerCollector, PollAnswer, poll_time
-from lms_desktop.client.lessons.countdown import Countdown
+from lms_desktop.client.lessons.countdown import PollCountdown
 from lms_desktop.client.lessons.round_scores import RoundScores
 from lms_desktop.client.lessons.steps import Poll
-from lms_desktop.client.lessons.verdicts import TimedAnswer, Verdict, is_in_time, judge
+from lms_desktop.client.lessons.verdicts import PollVerdict, TimedAnswer, is_in_time, judge
 from lms_desktop.client.quizzes.timing import elapsed_s
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
@@ -68,7 +68,7 @@ class OwnPollAnswer:
         self._scores: RoundScores | None = RoundScores.continuing(
             earlier_scores, session, poll, self._student
         )
-        self.countdown = Countdown()
+        self.countdown = PollCountdown()
 
     def belongs_to(self, session: Session, poll: Poll) -> bool:
         """Return whether it is this sign-in's answer to any version of this poll."""
@@ -116,7 +116,7 @@ class OwnPollAnswer:
         response = self.response
         return response.chosen(len(self._poll.options)) if response else []
 
-    def verdict(self, poll: Poll) -> Verdict:
+    def verdict(self, poll: Poll) -> PollVerdict:
         """Judge their answers as the teacher's app does. It cannot count one that it does not have yet."""
         verdict = judge(poll.content, poll.content.key, self._sent_answers())
         return verdict._replace(has_late_answer=True) if self._unsent is not None else verdict

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 
 from lms_desktop.client.lessons.answers import AnswerCollector
 from lms_desktop.client.lessons.steps import Poll, open_polls
-from lms_desktop.client.lessons.verdicts import Verdict
+from lms_desktop.client.lessons.verdicts import PollVerdict
 from lms_desktop.client.session import Session
 from lms_desktop.school.lessons import list_round_polls
 
@@ -58,7 +58,7 @@ class _AskedPoll:
     answers: AnswerCollector
 
     @property
-    def verdicts(self) -> dict[int, Verdict]:
+    def verdicts(self) -> dict[int, PollVerdict]:
         return self.answers.verdicts(self.poll, self.poll.content.key)
 
 
@@ -138,7 +138,7 @@ class RoundScores:
         counted = self._counted.values()
         if not counted or not all(asked.answers.has_read for asked in counted):
             return None
-        right = sum(bool(asked.verdicts.get(student, Verdict()).is_correct) for asked in counted)
+        right = sum(bool(asked.verdicts.get(student, PollVerdict()).is_correct) for asked in counted)
         return right, len(counted)
 
     def result(self, students: Collection[int]) -> RoundResult:

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.items import AnyBody
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.lessons.answers import AnswerCollector, poll_time
-from lms_desktop.client.lessons.countdown import Countdown
+from lms_desktop.client.lessons.countdown import PollCountdown
 from lms_desktop.client.lessons.questions import PollQuestion, choice_key
 from lms_desktop.client.lessons.round_scores import RoundResult, RoundScores
 from lms_desktop.client.lessons.steps import Poll, load_step, open_polls
@@ -54,7 +54,7 @@ class PollCounter:
         self._counted: tuple[object, PollResult] | None = None
         earlier_scores = previous._scores if previous else None
         self._scores: RoundScores | None = RoundScores.continuing(earlier_scores, session, poll)
-        self.countdown = Countdown()
+        self.countdown = PollCountdown()
         self.poll = poll
 
     async def load(self, poll: Poll, *, compares: bool = True) -> None:

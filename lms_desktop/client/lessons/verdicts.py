@@ -37,7 +37,7 @@ class TimedAnswer(NamedTuple):
     response: Response
 
 
-class Verdict(NamedTuple):
+class PollVerdict(NamedTuple):
     """What became of one student's answers.
 
     Attributes:
@@ -51,15 +51,15 @@ class Verdict(NamedTuple):
     has_late_answer: bool = False
 
 
-def judge(poll: LessonPoll, key: AnyBody | None, answers: Iterable[TimedAnswer]) -> Verdict:
+def judge(poll: LessonPoll, key: AnyBody | None, answers: Iterable[TimedAnswer]) -> PollVerdict:
     """Judge all of one student's answers to a poll, in any order."""
     ordered = sorted(answers, key=lambda answer: answer.given_at)
     in_time = [answer for answer in ordered if is_in_time(poll, answer)]
     has_late_answer = bool(ordered) and not is_in_time(poll, ordered[-1])
     if not in_time or not in_time[-1].response.is_answered:
-        return Verdict(has_late_answer=has_late_answer)
+        return PollVerdict(has_late_answer=has_late_answer)
     response = in_time[-1].response
-    return Verdict(response, is_correct(key, response), has_late_answer)
+    return PollVerdict(response, is_correct(key, response), has_late_answer)
 
 
 def is_in_time(poll: LessonPoll, answer: TimedAnswer) -> bool:

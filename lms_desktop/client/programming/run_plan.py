@@ -78,7 +78,9 @@ class ProjectSnapshot:
 
 def plan_changes(changes: FileChanges, project: ProjectSnapshot, protected: Collection[str] = ()) -> RunPlan:
     """Return how to save a run's changes. The files in `protected` are treated like programs."""
-    planner = _Planner(project, protected, [*changes.files, *(f"{name}/_" for name in changes.new_folders)])
+    planner = _RunPlanner(
+        project, protected, [*changes.files, *(f"{name}/_" for name in changes.new_folders)]
+    )
     planner.plan.discarded |= changes.discarded
     planner.plan.removed_folders = changes.removed_folders
 
@@ -94,7 +96,7 @@ def plan_changes(changes: FileChanges, project: ProjectSnapshot, protected: Coll
     return planner.plan
 
 
-class _Planner:
+class _RunPlanner:
     def __init__(self, project: ProjectSnapshot, protected: Collection[str], written: list[str]) -> None:
         self.plan = RunPlan()
         self._project = project

@@ -97,7 +97,7 @@ class LiveLessonPage(Page):
     shortcut_help = (
         (N_("Enter"), N_("Open the student's saved work")),
         ("Alt+Enter", N_("Open the student's page")),
-        ("PgUp, PgDown", N_("Turn the projected page")),
+        ("PgUp / PgDown", N_("Turn the projected page")),
         (ROUND_KEY, N_("In a round: reveal, and then ask the next question")),
     )
 

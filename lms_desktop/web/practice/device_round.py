@@ -22,7 +22,7 @@ type QuizKeys = Mapping[int, tuple[QuizRow, QuizKey]]
 """Open quizzes by ID."""
 
 
-class RoundPlan(Record):
+class PracticePlan(Record):
     """What a round practises. `seed` is that of `draw_questions`."""
 
     course: int
@@ -58,7 +58,7 @@ class StoredRound(Record):
         hints: Those that have been shown.
     """
 
-    plan: RoundPlan
+    plan: PracticePlan
     time: int
     questions: tuple[StoredQuestion, ...]
     queue: tuple[int, ...]
@@ -96,7 +96,7 @@ class DeviceRound(PracticeQueue):
         first_tries: Those that have yet to be stored.
     """
 
-    def __init__(self, plan: RoundPlan, questions: Sequence[QuizQuestion]) -> None:
+    def __init__(self, plan: PracticePlan, questions: Sequence[QuizQuestion]) -> None:
         super().__init__()
         self.plan = plan
         self.turn = 0

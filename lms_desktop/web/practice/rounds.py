@@ -15,7 +15,7 @@ from lms_desktop.i18n import _
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import not_found_error
 from lms_desktop.web.practice.copies import PracticeCopies
-from lms_desktop.web.practice.device_round import DeviceRound, QuizKeys, RoundPlan, StoredRound
+from lms_desktop.web.practice.device_round import DeviceRound, PracticePlan, QuizKeys, StoredRound
 from lms_desktop.web.practice.loader import DeviceLoader, estimate_now_ms
 from lms_desktop.web.practice.unsent import TRIES, UnsentTry
 from lms_desktop.web.practice_folder import ROUNDS, PracticeFolder
@@ -81,7 +81,7 @@ class DeviceRounds:
     async def _start(
         self, route: str, course: int, title: str, quizzes: QuizKeys, skills: Sequence[str]
     ) -> None:
-        plan = RoundPlan(course, title, secrets.token_bytes(16), is_review=bool(skills))
+        plan = PracticePlan(course, title, secrets.token_bytes(16), is_review=bool(skills))
         drawn = (
             question
             for quiz, key in quizzes.values()
