@@ -98,7 +98,7 @@ def _run(options: argparse.Namespace, folder: Path, stack: contextlib.ExitStack,
         output = _new_run_folder(options.output)
         _run_headless(school, content, output, default_model, requires_model=bool(options.model))
         return 0
-    launcher = LauncherOptions(adds_model=adds_model)
+    launcher = LauncherOptions(adds_model=adds_model, prepares_sandbox=True)
     if content is not None:
         launcher = replace(
             launcher, course=content.title, question=content.question, homework=content.submission

@@ -100,6 +100,12 @@ class DemoSchool:
         """Stop all nodes."""
         close_nodes(self.nodes)
 
+    async def open_session(self, person: DemoPerson, node: DemoNode) -> Session:
+        """Sign a person in without a window. Raises `ClientError`."""
+        return await signin.sign_in(
+            node.link, username=person.username, passphrase=person.passphrase, user_data=node.user_data
+        )
+
     async def create(self) -> Session:
         """Create the school on the first node and return the administrator's session."""
         first = self.nodes[0]

@@ -16,6 +16,7 @@ from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin.signin import load_school
 from lms_desktop.demo.clock import PastClock
 from lms_desktop.demo.content import (
     algorithms,
@@ -38,8 +39,8 @@ from lms_desktop.demo.content.timeline import (
     Timeline,
     week_start,
 )
-from lms_desktop.demo.nodes import DemoError
-from lms_desktop.demo.school import INSTRUCTOR, NODE_NAMES, DemoSchool
+from lms_desktop.demo.nodes import DemoError, DemoNode
+from lms_desktop.demo.school import INSTRUCTOR, NODE_NAMES, DemoPerson, DemoSchool
 from lms_desktop.demo.tutoring import host_tutor
 from lms_desktop.i18n import _
 from lms_desktop.system.subprocesses import subprocess_command
@@ -75,6 +76,13 @@ class WeekSixSchool(DemoSchool):
     async def ask_sample_questions(self) -> None:
         """Let a few students ask the tutor. This is not part of `seed`, because indexing takes a while."""
         await messages.ask_tutor_questions(self._classroom)
+
+    async def open_session(self, person: DemoPerson, node: DemoNode) -> Session:
+        """Reuse the keys of a student of the class, because deriving those of all would take many seconds."""
+        past = self._classroom.students.get(person.username) if self.sample_work_index else None
+        if past is None or person.passphrase != PASSPHRASE.text:
+            return await super().open_session(person, node)
+        return Session(node.link, await load_school(node.link), past.person, past.keys, node.user_data)
 
     async def _seed_past(self, on_progress: Callable[[str], None]) -> tuple[Session, Classroom]:
         """Play the timeline until today. Return the administrator's session and the class's main course."""

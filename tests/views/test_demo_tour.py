@@ -12,6 +12,7 @@ from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.grading.rubrics.rubrics import save_rubric
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.tutor import TutorRequest
+from lms_desktop.demo.content import race
 from lms_desktop.demo.content.guided_practice import INSERTION_PROBLEM, PROBLEMS
 from lms_desktop.demo.launcher import tour
 from lms_desktop.demo.launcher.app_window import DemoAppWindow
@@ -207,6 +208,14 @@ def test_steps_are_ticked_off_by_what_the_user_did(open_launcher, school: DemoSc
     run(publish_items(instructor, mia.shell.page.course_id, "Practice", (*PROBLEMS, INSERTION_PROBLEM)))
     press(run, mia, "ask.send")
     check = "ask.exchange.1.check"
+    offer = wait_for_control(run, mia, f"{check}.open")
+    scroll_bar = mia.shell.page._scroll.verticalScrollBar()
+    mia.shell.page._scroll.anchor_to(None)
+    mia.resize(mia.width(), mia.minimumHeight())
+    scroll_bar.setValue(0)
+    run.until(lambda: offer.visibleRegion().isEmpty() and "scroll to the end" in mia.bar.text())
+    scroll_bar.setValue(scroll_bar.maximum())
+    run.until(lambda: "Check yourself" in mia.bar.text())
     press(run, mia, f"{check}.open")
     for reply, expected in (("3", "Hint 1"), ("2", "Correct")):
         wait_for_check(run, mia)
@@ -220,7 +229,7 @@ def test_steps_are_ticked_off_by_what_the_user_did(open_launcher, school: DemoSc
     run.until(lambda: "Mia has her grade" in mia.bar.text())
     run.until(lambda: mia.shell.page.assignment_id == submitted_to)
     assert "Next:" not in visible_text(mia.bar)
-    assert "4 of 7" in launcher.tour.progress.text()
+    assert "4 of 8" in launcher.tour.progress.text()
 
 
 @pytest.mark.slow
@@ -237,8 +246,10 @@ def test_class_continues_without_the_leader_and_waits_without_a_majority(
     assert mia.node.name != first.name
 
     step_button = find(launcher, "tour.power")
-    press(run, launcher, "tour.ask")
-    press(run, mia, "demo.next")  # skips the tutor
+    press(run, launcher, "tour.code")
+    run.until(lambda: mia.shell.page.objectName() == "page.code_copy" and mia.shell.page.is_loaded)
+    assert mia.shell.page.source.editor.code == race.PROGRAM, "also in a course without the race's page"
+    press(run, mia, "demo.next")  # without running it
     omar = window_of(run, launcher, "omar")
     press(run, omar, "live.ask")
     press(run, omar, "ask_room.spoken.choice")

@@ -13,7 +13,7 @@ from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rubrics import rubrics
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
-from lms_desktop.demo.content import answers, columns, halving, programming, sorting
+from lms_desktop.demo.content import answers, columns, halving, programming, race, sorting
 from lms_desktop.demo.content.annotations import annotate_sample
 from lms_desktop.demo.content.class_quiz import QuizLesson
 from lms_desktop.demo.content.guided_practice import INSERTION_PROBLEM, PROBLEMS
@@ -226,6 +226,7 @@ async def _publish_sorting(classroom: Classroom, bank: ItemBank) -> None:
     plan = QuizPlan(_questions(bank, "Sorting"), QuizSettings(minutes=15, attempts=2))
     draft = QuizDraft(SORTING_QUIZ, "Read about sorting first.", school_time(3, DUE_AT), plan)
     await _publish_test(classroom, bank, draft)
+    await race.prepare_lesson(classroom, bank)  # before the other practice quiz, so a round offers it first
     exam_day = school_time(8, "12:00")
     problems, _result = await bank.add((*PROBLEMS, INSERTION_PROBLEM))
     plan = QuizPlan(tuple(map(FixedQuestion, problems)), QuizSettings(practice=True, attempts=MAX_ATTEMPTS))

@@ -1,6 +1,5 @@
 """A quiz that the demo's class takes in a lesson."""
 
-import random
 from collections.abc import Collection, Sequence
 from typing import Final
 
@@ -12,14 +11,12 @@ from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes.attempt import QuizAttempt, start_attempt
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions
 from lms_desktop.demo.content.homework import release
-from lms_desktop.demo.content.people import performance
+from lms_desktop.demo.content.people import knows_answer
 from lms_desktop.demo.content.timeline import Classroom, Timeline
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S
 from lms_desktop.school.deadlines import MINUTE
 
 _MINUTES_TAKEN: Final = (7, 10, 13)
-_DIFFICULTIES: Final = (0.35, 0.65)
-"""The range of question difficulties. A student whose `performance` is below a question's gets it wrong."""
 
 
 class QuizLesson:
@@ -74,7 +71,7 @@ class QuizLesson:
         """Return the right answer, or one whose last field is off by one."""
         question = self._key.items[item]
         *others, last = question.body.solution()
-        if performance(username, question.name) < random.Random(question.name).uniform(*_DIFFICULTIES):
+        if not knows_answer(username, question.name):
             last = str(abs(int(last) - 1))
         return Response(item, (*others, last))
 

@@ -47,7 +47,10 @@ NEWCOMER: Final = NewPerson("noah", "Noah Eriksen")
 """A student who has not used his invitation yet, and is in no class."""
 
 _ABILITIES: Final = {username: ability for username, _name, ability in _STUDENTS}
+_USUAL_ABILITY: Final = 0.6  # of a student whom the user has added
 _SPREAD: Final = 0.15
+_DIFFICULTIES: Final = (0.35, 0.65)
+"""The range of question difficulties. A student whose `performance` is below a question's gets it wrong."""
 _SETBACKS: Final = {("wei", "Paper test"), ("wei", "Notebook")}
 """The tasks in which a good student does badly, so that his total falls."""
 
@@ -57,7 +60,12 @@ def performance(username: str, task: str) -> float:
     if (username, task) in _SETBACKS:
         return 0.0
     luck = random.Random(f"{username} {task}").gauss(0, _SPREAD)
-    return min(1.0, max(0.0, _ABILITIES[username] + luck))
+    return min(1.0, max(0.0, _ABILITIES.get(username, _USUAL_ABILITY) + luck))
+
+
+def knows_answer(username: str, question: str) -> bool:
+    """Return whether a student gets a question right. It is the same in every run of the demo."""
+    return performance(username, question) >= random.Random(question).uniform(*_DIFFICULTIES)
 
 
 def pick_by_performance[T](username: str, task: str, best_first: Sequence[T]) -> T:

@@ -5,7 +5,7 @@ It runs in the launcher's process, so the passphrase reaches the sign-in form wi
 
 import asyncio
 import contextlib
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Final, cast
 
 from PySide6.QtCore import Signal
@@ -15,7 +15,16 @@ from PySide6.QtWidgets import QBoxLayout, QWidget
 from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.session import Session
-from lms_desktop.demo.launcher.tour import NEXT_STEPS, POWER_OFF, REVEAL, ROOM, TourStep, WindowStep
+from lms_desktop.demo.launcher.tour import (
+    ASK,
+    CHECK_HINT,
+    NEXT_STEPS,
+    POWER_OFF,
+    REVEAL,
+    ROOM,
+    TourStep,
+    WindowStep,
+)
 from lms_desktop.demo.launcher.tour_panel import TourPanel
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import DemoPerson
@@ -31,6 +40,7 @@ from lms_desktop.views.widgets.screen_reader import announce
 POLL_S: Final = 0.05
 SHUTDOWN_TIMEOUT_S: Final = 4.0
 BAR_HEIGHT: Final = 40
+MIN_VISIBLE_HEIGHT: Final = 24  # enough of a button to read it
 
 
 class DemoAppWindow(AppWindow):
@@ -94,6 +104,24 @@ class DemoAppWindow(AppWindow):
         session = self.unlocked_session
         return session is not None and session.person.username == self.person.username
 
+    @property
+    def lesson_course(self) -> int:
+        """The course whose Lesson page is open, or 0."""
+        page = self.shell.page if self.shell is not None else None
+        return page.course_id if page is not None and page.objectName() == "page.live" else 0
+
+    def after_program_run(self, callback: Callable[[], None]) -> None:
+        """Call back whenever a program ends or is stopped in the editor that is open now."""
+        from lms_desktop.views.programming.editor_page import EditorPage  # slow to import
+
+        def on_running_changed(is_running: bool) -> None:
+            if not is_running:
+                callback()
+
+        page = self.shell.page
+        if isinstance(page, EditorPage):
+            page.results.running_changed.connect(on_running_changed)
+
     async def sign_in(self) -> bool:
         """Fill in and submit the ordinary form, and return whether it worked. The form shows any error."""
         await self._wait_for_task("attempt")
@@ -128,17 +156,17 @@ class DemoAppWindow(AppWindow):
         while self.tasks.is_running(key):  # noqa: ASYNC110
             await asyncio.sleep(POLL_S)
 
-    def show_tour(self, tour: TourPanel, *, progress: str, tips: Mapping[WindowStep, str]) -> None:
+    def show_tour(self, tour: TourPanel, *, progress: str, hints: Mapping[WindowStep, str]) -> None:
         """Update the bar with this window's step of the tour.
 
         Args:
             progress: What is still being set up, or "". It is shown until a step starts.
-            tips: What to say before the hint of a step.
+            hints: What to say in place of the usual hint of a step.
         """
         step = self.step
         if step is ROOM and tour.done >= {ROOM, POWER_OFF}:  # The power cut happens in the launcher's window.
             step = REVEAL
-        text, tone = self._describe_step(step, tour, progress, tips)
+        text, tone = self._describe_step(step, tour, progress, hints)
         if text != self.bar.text():
             self.bar.set_message(text, tone)
             announce(self.bar, text)
@@ -156,15 +184,22 @@ class DemoAppWindow(AppWindow):
             self.step_requested.emit(self._next_step)
 
     def _describe_step(
-        self, step: WindowStep | None, tour: TourPanel, progress: str, tips: Mapping[WindowStep, str]
+        self, step: WindowStep | None, tour: TourPanel, progress: str, hints: Mapping[WindowStep, str]
     ) -> tuple[str, str]:
         if step is None:
             text = _("This is the real app, on demo computer {name}. Try anything.")
             return progress or text.format(name=self.node.name), "accent"
+        if step is ASK and step not in tour.done and self._shows_check():
+            return _(CHECK_HINT), "accent"
         if step not in tour.done:
-            tip = tips.get(step, "")
-            return f"{tip} {_(step.hint)}".strip(), "accent"
+            return hints.get(step) or _(step.hint), "accent"
         return _("Done. {result}").format(result=_(step.result)), "success"
+
+    def _shows_check(self) -> bool:
+        from lms_desktop.views.chat.check_card import CheckCard  # slow to import
+
+        cards = self.findChildren(CheckCard)
+        return any(card.visibleRegion().boundingRect().height() >= MIN_VISIBLE_HEIGHT for card in cards)
 
     def closeEvent(self, event: QCloseEvent) -> None:
         super().closeEvent(event)

@@ -15,6 +15,7 @@ class LauncherOptions:
         homework: The name and content of the file that the tour submits, or None for Mia's sorted cards.
         model: The language model that the button adds: a catalogue name or a Hugging Face repository.
         adds_model: Add it at the start without a click, if this computer suits it.
+        prepares_sandbox: Build the Python sandbox once the school is ready, so that Run need not wait for it.
     """
 
     course: str = algorithms.COURSE.title
@@ -22,3 +23,4 @@ class LauncherOptions:
     homework: tuple[str, bytes] | None = None
     model: str = RECOMMENDED_MODEL.name
     adds_model: bool = False
+    prepares_sandbox: bool = False

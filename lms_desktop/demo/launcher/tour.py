@@ -17,9 +17,9 @@ from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Role, Session
-from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions.receipts import load_receipt
 from lms_desktop.demo.content.sorting import write_sorting
+from lms_desktop.demo.launcher.lesson import find_lesson_course, show_race_page
 from lms_desktop.demo.launcher.options import LauncherOptions
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool
 from lms_desktop.demo.tutoring import read_ahead
@@ -44,6 +44,12 @@ if TYPE_CHECKING:
     from lms_desktop.views.shell.shell import Shell
 
 MISTAKE_TIP: Final = N_("Look at her first result: one card is out of order.")
+CHECK_HINT: Final = N_("Try “Check yourself”. Get it wrong once for a hint, then get it right.")
+"""Replaces the hint of `ASK` while that is in view. A long answer pushes it out."""
+ROUND_HINT: Final = N_(
+    "Press F9 to see the projector, and again to come back. Then click “Ask” and “Ask a quiz one by one”."
+)
+"""Replaces the hint of `ROOM` in the bundled school, which has a page and a quiz for it."""
 POLL_S: Final = 0.05
 
 
@@ -70,14 +76,15 @@ class WindowStep(TourStep):
         hint: Says where to click.
         result: Replaces the hint once the step is done.
         show_page: Opens the page on which it starts, if the school has one.
-        has_happened: Returns whether a session's user did it after the given log index.
+        has_happened: Returns whether a session's user did it after the given log index. It is None
+            if the step leaves no record.
     """
 
     hint: str
     result: str
     username: str
     show_page: Callable[[Shell, LauncherOptions], Awaitable[None]]
-    has_happened: Callable[[Session, int], Awaitable[bool]]
+    has_happened: Callable[[Session, int], Awaitable[bool]] | None
 
 
 def provide_homework(school: DemoSchool, options: LauncherOptions) -> Path:
@@ -173,12 +180,7 @@ async def read_tour_passage(school: DemoSchool, options: LauncherOptions) -> Non
     if node is None:
         return
     with suppress(ClientError, TimeoutError):
-        session = await signin.sign_in(
-            node.link,
-            username=instructor.username,
-            passphrase=instructor.passphrase,
-            user_data=node.user_data,
-        )
+        session = await school.open_session(instructor, node)
         try:
             for course in await list_courses(session):
                 if course.content.title == options.course:
@@ -221,9 +223,21 @@ async def _has_read_grade(session: Session, after: int) -> bool:
     return any(grade.position > after for grade in await session.query(list_grades_by_id, seen))
 
 
+async def _show_race(shell: Shell, options: LauncherOptions) -> None:
+    from lms_desktop.demo.launcher.race_editor import find_race  # slow to import
+
+    if course := await find_lesson_course(shell.session, options):
+        shell.navigate(await find_race(shell.session, course))
+
+
+async def _start_lesson(shell: Shell, options: LauncherOptions) -> None:
+    if course := await find_lesson_course(shell.session, options):
+        await show_race_page(shell.session, course)
+    await _show_lesson(shell, options)
+
+
 async def _show_lesson(shell: Shell, options: LauncherOptions) -> None:
-    courses = [course for course in await list_courses(shell.session) if course.is_staff]
-    for course in sorted(courses, key=lambda course: course.content.title != options.course)[:1]:
+    if course := await find_lesson_course(shell.session, options):
         shell.navigate(Route("live", course.course, course.content.title))
 
 
@@ -271,21 +285,32 @@ ASK: Final = WindowStep(
     title=N_("Ask the tutor"),
     summary=N_("Meanwhile, Mia wonders if she got it right."),
     action=N_("Open the tutor"),
-    hint=N_("Click “Ask”, then “Check yourself”. Get it wrong once for a hint, then get it right."),
+    hint=N_("Click “Ask”, and scroll to the end of the answer."),
     result=N_("The tutor cites the course, and its checks count towards Mia's reviews."),
     username=STUDENTS[0].username,
     show_page=_show_tutor,
     has_happened=_has_tutor_answer,
 )
+CODE: Final = WindowStep(
+    name="code",
+    title=N_("Run a program"),
+    summary=N_("Next lesson, she races two turtles in Python."),
+    action=N_("Open the editor"),
+    hint=N_("Click “Run” and watch the turtles search for the secret number."),
+    result=N_("It ran in a sandbox on this computer. Change the secret, and run it again."),
+    username=STUDENTS[0].username,
+    show_page=_show_race,
+    has_happened=None,
+)
 ROOM: Final = WindowStep(
     name="room",
     title=N_("Ask the room"),
-    summary=N_("Next lesson, every screen gets a question."),
+    summary=N_("Every screen gets a question about it."),
     action=N_("Open the lesson"),
-    hint=N_("Click “Ask”, then “A, B, C or D”. Sample students answer at random."),
+    hint=N_("Click “Ask”, type a question with its options, and ask the class."),
     result=N_("Half the class is still thinking. Power off the leader before they answer."),
     username=INSTRUCTOR.username,
-    show_page=_show_lesson,
+    show_page=_start_lesson,
     has_happened=_has_asked_class,
 )
 POWER_OFF: Final = TourStep(
@@ -316,6 +341,6 @@ READ: Final = WindowStep(
     show_page=_show_own_work,
     has_happened=_has_read_grade,
 )
-WINDOW_STEPS: Final = (SUBMIT, GRADE, ASK, ROOM, REVEAL, READ)
-STEPS: Final = (SUBMIT, GRADE, ASK, ROOM, POWER_OFF, REVEAL, READ)
+WINDOW_STEPS: Final = (SUBMIT, GRADE, ASK, CODE, ROOM, REVEAL, READ)
+STEPS: Final = (SUBMIT, GRADE, ASK, CODE, ROOM, POWER_OFF, REVEAL, READ)
 NEXT_STEPS: Final[Mapping[TourStep, TourStep]] = dict(pairwise(STEPS))

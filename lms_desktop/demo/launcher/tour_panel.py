@@ -33,7 +33,7 @@ class TourPanel(Card):
         detours: Sequence[Detour],
         on_detour: Callable[[Detour], None],
     ) -> None:
-        super().__init__(gap=3)
+        super().__init__(gap=1)
         self.done: set[TourStep] = set()
         self._title = label(_("Take the tour"), "section")
         self.progress = pill()

@@ -16,16 +16,19 @@ from lms_desktop.demo.launcher.classmates import SampleClassmates, find_open_pol
 from lms_desktop.demo.launcher.cluster_picture import ClusterPicture
 from lms_desktop.demo.launcher.cluster_watcher import ClusterWatcher
 from lms_desktop.demo.launcher.detours import DETOURS, Detour
+from lms_desktop.demo.launcher.lesson import find_lesson_course, prepare_sandbox
 from lms_desktop.demo.launcher.model_button import ModelCard
 from lms_desktop.demo.launcher.options import LauncherOptions
 from lms_desktop.demo.launcher.tour import (
     ASK,
+    CODE,
     GRADE,
     MISTAKE_TIP,
     NEXT_STEPS,
     POWER_OFF,
     READ,
     ROOM,
+    ROUND_HINT,
     SUBMIT,
     WINDOW_STEPS,
     TourStep,
@@ -158,11 +161,17 @@ class DemoLauncherWindow(QWidget):
         await self.watcher.poll()
         self._seed_step = ""
         self._show_ready()
-        self.tasks.start(self.school.ask_sample_questions())
+        self.tasks.start(self._finish_seeding())
         self.model.added.connect(self._read_ahead)
         if self.model.is_added:
             self._read_ahead()
         self._refresh()
+
+    async def _finish_seeding(self) -> None:
+        """Do what nobody is waiting for yet, one thing at a time."""
+        await self.school.ask_sample_questions()
+        if self._options.prepares_sandbox:
+            await prepare_sandbox()
 
     def _read_ahead(self) -> None:
         self.tasks.start(read_tour_passage(self.school, self._options))
@@ -209,7 +218,17 @@ class DemoLauncherWindow(QWidget):
                 self._release(username)
             elif self._has_sample_work and not self.tasks.is_running(f"check {username}"):
                 self._check_steps_soon(window)
+                self._keep_class_seated(window)
         self._refresh()
+
+    @property
+    def _left_to_user(self) -> set[str]:
+        return {SUBMIT.username, *self.windows}
+
+    def _keep_class_seated(self, window: DemoAppWindow) -> None:
+        session = window.unlocked_session
+        if session is not None and (course := window.lesson_course) and not self.tasks.is_running("seats"):
+            self.tasks.start(self._classmates.take_seats(session, course, self._left_to_user), key="seats")
 
     def _check_steps_soon(self, window: DemoAppWindow) -> None:
         index = self.watcher.states[window.node.name].applied
@@ -226,11 +245,14 @@ class DemoLauncherWindow(QWidget):
             for step in WINDOW_STEPS:
                 if step is READ and started is not READ:
                     continue  # A page that was left open behind other windows also marks a grade as seen.
-                if step not in self.tour.done and await step.has_happened(session, after):
+                if (
+                    step not in self.tour.done
+                    and step.has_happened
+                    and await step.has_happened(session, after)
+                ):
                     self.tour.tick_off(step)
             if window.person.role is not Role.STUDENT and (poll := await find_open_poll(session)):
-                skipped = {SUBMIT.username, *self.windows}
-                self._classmates.start(self.tasks, session, poll, skipped)
+                self._classmates.start(self.tasks, session, poll, self._left_to_user)
             if window.step is started:
                 window.checked_index = index
 
@@ -250,9 +272,13 @@ class DemoLauncherWindow(QWidget):
         for _name, person, _icon, _text, caption in ROLES:
             self.captions[person.username].setText(self._caption(person.username, caption, person.name))
         has_mistake = SUBMIT in self.tour.done and self._options.homework is None
-        tips = {GRADE: _(MISTAKE_TIP) if has_mistake else "", ASK: self.model.tour_tip}
+        hints = {
+            GRADE: f"{_(MISTAKE_TIP) if has_mistake else ''} {_(GRADE.hint)}".strip(),
+            ASK: f"{self.model.tour_tip} {_(ASK.hint)}".strip(),
+            ROOM: _(ROUND_HINT if isinstance(self.school, WeekSixSchool) else ROOM.hint),
+        }
         for window in self.windows.values():
-            window.show_tour(self.tour, progress=self._seed_step, tips=tips)
+            window.show_tour(self.tour, progress=self._seed_step, hints=hints)
 
     def _caption(self, username: str, default: str, name: str) -> str:
         if username in self._requests:
@@ -341,8 +367,12 @@ class DemoLauncherWindow(QWidget):
             status = await window.session.status()
             self._start_index = max(status.commit, self.watcher.last_index)
         set_default_folder(window, await asyncio.to_thread(provide_homework, self.school, self._options))
+        if step is ROOM and (course := await find_lesson_course(window.session, self._options)):
+            await self._classmates.take_seats(window.session, course.course, self._left_to_user)
         if isinstance(step, WindowStep):
             await step.show_page(window.shell, self._options)
+            if step is CODE:
+                window.after_program_run(lambda: self.tour.tick_off(CODE))
         elif step is not None and (route := await step.find_route(window.session)):
             window.shell.navigate(route)
 
