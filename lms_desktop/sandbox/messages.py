@@ -12,6 +12,21 @@ RunMode = Literal["interactive", "script", "discover", "pytest", "child", "ties"
 BY terms, or in the first term.
 """
 DRAWING_EVENTS = ("drawing", "picture")
+TK_KEY_NAMES = {
+    **{
+        key: key
+        for key in ("Up", "Down", "Left", "Right", "Return", "Escape", "Delete", "Insert", "Home", "End")
+    },
+    **{f"F{number}": f"F{number}" for number in range(1, 13)},
+    "Enter": "Return",
+    "Backspace": "BackSpace",
+    "PageUp": "Prior",
+    "PageDown": "Next",
+    "Shift": "Shift_L",
+    "Control": "Control_L",
+    "Alt": "Alt_L",
+}
+"""The keys without a character, by Qt's name. `resources/sandbox/turtle_events.py` expects these."""
 MAX_WINDOW_EVENTS = 256
 """Keys and clicks that wait for a busy program. Older ones are forgotten."""
 

@@ -17,7 +17,7 @@ _STEP_CHARS = 4_000
 _STEP_INTERVAL_MS = 10
 
 
-class _Line(NamedTuple):
+class _OutputLine(NamedTuple):
     text: str
     colour: str
 
@@ -28,7 +28,7 @@ class PacedOutput(QObject):
     def __init__(self, view: OutputView) -> None:
         super().__init__(view)
         self._view = view
-        self._lines: deque[_Line] = deque()
+        self._lines: deque[_OutputLine] = deque()
         self._chars = 0
         self._has_skipped = False
         self._is_empty = asyncio.Event()
@@ -46,7 +46,7 @@ class PacedOutput(QObject):
     def write(self, text: str, colour: str) -> None:
         """Append text in a colour of the palette."""
         tail = "\n".join(text[-MAX_WAITING_CHARS - 1 :].rsplit("\n", MAX_LINES + 2)[-MAX_LINES - 2 :])
-        self._lines += (_Line(line, colour) for line in split_lines(tail))
+        self._lines += (_OutputLine(line, colour) for line in split_lines(tail))
         self._chars += len(tail)
         while len(self._lines) > MAX_LINES or self._chars > MAX_WAITING_CHARS:
             self._take()
@@ -59,16 +59,16 @@ class PacedOutput(QObject):
         """Wait until the view has everything."""
         await self._is_empty.wait()
 
-    def _take(self) -> _Line:
+    def _take(self) -> _OutputLine:
         line = self._lines.popleft()
         self._chars -= len(line.text)
         return line
 
     def _show_some(self) -> None:
-        lines: list[_Line] = []
+        lines: list[_OutputLine] = []
         if self._has_skipped:
             self._has_skipped = False
-            lines.append(_Line("\n{}\n".format(_("[Some output is skipped here.]")), "muted"))
+            lines.append(_OutputLine("\n{}\n".format(_("[Some output is skipped here.]")), "muted"))
         enough = self._chars - _STEP_CHARS
         while self._lines and len(lines) < _STEP_LINES and self._chars > enough:
             lines.append(self._take())

@@ -15,7 +15,7 @@ from PySide6.QtCore import QPointF, QRectF, QSize, Qt
 from PySide6.QtGui import QColor, QFont, QFontDatabase, QImage, QPainter, QPen, QPolygonF, QTransform
 
 from lms_desktop.sandbox.drawing import TurtleFrame, TurtlePicture, TurtleShape, TurtleWindow
-from lms_desktop.views.widgets.theme import CODE_FONTS
+from lms_desktop.views.widgets.theme import CODE_FONTS, TURTLE_SANS_FONTS, TURTLE_SERIF_FONTS
 
 MAX_ZOOM = 2
 _SETTLE_PASSES = 8
@@ -240,4 +240,4 @@ def _choose_families(name: str) -> list[str]:
         return [family]
     if re.search("(?i)courier|mono|consol", name):
         return list(CODE_FONTS)
-    return ["Times New Roman", "serif"] if re.search("(?i)times|georgia", name) else ["Arial", "sans-serif"]
+    return list(TURTLE_SERIF_FONTS if re.search("(?i)times|georgia", name) else TURTLE_SANS_FONTS)

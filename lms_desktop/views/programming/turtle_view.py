@@ -23,33 +23,13 @@ from PySide6.QtWidgets import QLabel, QSizePolicy, QWidget
 
 from lms_desktop.i18n import _
 from lms_desktop.sandbox.drawing import TurtlePicture, decode_frame
-from lms_desktop.sandbox.messages import RunEvent, WindowEvent
+from lms_desktop.sandbox.messages import TK_KEY_NAMES, RunEvent, WindowEvent
 from lms_desktop.views.programming.turtle_painter import TurtleScene, Viewport, fit
 from lms_desktop.views.widgets.common import ElidedLabel, hbox, icon_button, named, vbox
 from lms_desktop.views.widgets.theme import theme
 
 PAINT_SLICE_S = 0.008
-_KEY_NAMES: dict[int, str] = {
-    Qt.Key.Key_Up: "Up",
-    Qt.Key.Key_Down: "Down",
-    Qt.Key.Key_Left: "Left",
-    Qt.Key.Key_Right: "Right",
-    Qt.Key.Key_Return: "Return",
-    Qt.Key.Key_Enter: "Return",
-    Qt.Key.Key_Escape: "Escape",
-    Qt.Key.Key_Backspace: "BackSpace",
-    Qt.Key.Key_Delete: "Delete",
-    Qt.Key.Key_Insert: "Insert",
-    Qt.Key.Key_Home: "Home",
-    Qt.Key.Key_End: "End",
-    Qt.Key.Key_PageUp: "Prior",
-    Qt.Key.Key_PageDown: "Next",
-    Qt.Key.Key_Shift: "Shift_L",
-    Qt.Key.Key_Control: "Control_L",
-    Qt.Key.Key_Alt: "Alt_L",
-    **{Qt.Key.Key_F1 + index: f"F{index + 1}" for index in range(12)},
-}
-"""Tk's names, as in `resources/sandbox/turtle_events.py`."""
+_KEY_NAMES: dict[int, str] = {Qt.Key[f"Key_{key}"]: name for key, name in TK_KEY_NAMES.items()}
 _BUTTONS = {Qt.MouseButton.LeftButton: 1, Qt.MouseButton.MiddleButton: 2, Qt.MouseButton.RightButton: 3}
 _COMMAND_MODIFIERS = Qt.KeyboardModifier.ControlModifier | Qt.KeyboardModifier.AltModifier
 
