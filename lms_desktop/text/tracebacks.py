@@ -15,10 +15,37 @@ _JAVA_FRAME: Final = re.compile(r"\bat (?!javax?\.|jdk\.)\S{1,200}\((?P<path>\w+
 _LIBRARY_PATH: Final = re.compile(r"-packages|<frozen|lib/python\d|Python[\d-]*\\lib\\", re.IGNORECASE)
 _MAX_CODE_CHARS: Final = 200
 
-_EXPLANATIONS: Final = {
-    ("NameError", "UnboundLocalError"): N_(
-        "A name is used before it has a value. Check its spelling and where you define it."
+_COMMON_MISTAKES: Final = {
+    r"ValueError: invalid literal for int\(\) with base 10": N_(
+        "int() needs a whole number, such as 12. The text in quotation marks is not one."
     ),
+    r"ValueError: could not convert string to float": N_(
+        "float() needs a number, such as 1.5. The text in quotation marks is not one."
+    ),
+    r"ValueError: (not enough|too many) values to unpack": N_(
+        "The number of names is not the number of values. Print the values, and look for an empty line."
+    ),
+    r"""TypeError: (can only concatenate str \(not "(int|float)"|"""
+    r""".*('str' and '(int|float)'|'(int|float)' and 'str'))""": N_(
+        "Text and a number are mixed. input() always gives text: int() or float() turns text into a number, "
+        "and str() turns a number into text."
+    ),
+    r"SyntaxError: .*'==' .*instead of '='": N_(
+        "One = gives a name a value. To compare two values, write ==."
+    ),
+    r"IndentationError: expected an indented block": N_(
+        "After a line that ends with a colon, the next line must be indented further."
+    ),
+    r"UnboundLocalError: ": N_(
+        "This function's own variable has no value yet. Give it one first. If you mean a variable from "
+        "outside the function, declare it with global."
+    ),
+    r"EOFError: EOF when reading a line": N_("The program called input(), but there was no more input."),
+}
+"""By CPython's message, for beginners' errors whose kind alone says too little."""
+
+_EXPLANATIONS: Final = {
+    ("NameError",): N_("A name is used before it has a value. Check its spelling and where you define it."),
     ("SyntaxError",): N_(
         "The line cannot be read. Look for a missing colon, bracket or quotation mark, here or just above."
     ),
@@ -86,6 +113,9 @@ class Traceback:
     @property
     def meaning(self) -> str:
         """A translated sentence or two on what this kind of error usually means, or "" for an unusual one."""
+        for pattern, text in _COMMON_MISTAKES.items():
+            if re.match(pattern, f"{self.name}: {self.message}"):
+                return _(text)
         return next((_(text) for names, text in _EXPLANATIONS.items() if self.name in names), "")
 
     def explain(self) -> str:

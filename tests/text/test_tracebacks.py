@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+import traceback
 from pathlib import Path
 
 import pytest
@@ -29,6 +30,30 @@ def test_real_traceback_points_to_students_line(tmp_path: Path, source: str, nam
     assert error is not None
     assert (error.name, error.file, error.line) == (name, path.name, line)
     assert error.code == source.splitlines()[line - 1].strip()
+
+
+@pytest.mark.parametrize(
+    ("source", "advice"),
+    [
+        ("int('twelve')", "int() needs a whole number"),
+        ("float('1,5')", "float() needs a number"),
+        ("name, score = ''.split(',')", "look for an empty line"),
+        ("'12' + 1", "Text and a number are mixed"),
+        ("1.5 + '12'", "Text and a number are mixed"),
+        ("'12' >= 18", "Text and a number are mixed"),
+        ("if x = 3: pass", "write =="),
+        ("if True:\nprint()", "must be indented further"),
+        ("score = 0\ndef hit():\n    score += 1\nhit()", "declare it with global"),
+        ("'12' + None", "has the wrong type"),
+        ("[].index(1)", "a value that it cannot use"),
+    ],
+)
+def test_a_beginners_mistake_gets_its_own_advice(source: str, advice: str) -> None:
+    with pytest.raises((ValueError, TypeError, SyntaxError, NameError)) as raised:
+        exec(source, {})
+    error = find_traceback(*traceback.format_exception_only(raised.value))
+    assert error is not None
+    assert advice in error.meaning
 
 
 def test_java_stack_trace_skips_library_frames() -> None:
