@@ -6,6 +6,7 @@ from lms_desktop.assessment.code_tests import is_program
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow
 from lms_desktop.client.programming.copies import UnsubmittedWork
+from lms_desktop.client.submissions.run_marks import run_mark
 from lms_desktop.client.workspaces.collecting import CollectableWork, preview_collection, read_collectable
 from lms_desktop.i18n import _
 from lms_desktop.views.programming.copy_route import copy_route
@@ -49,9 +50,9 @@ class SavedWorkDialog(Dialog):
             control = button(text, f"saved_work.{name}", on_click=self.accept)
             control.clicked.connect(lambda _checked=False, action=action: action())
             self.footer.insertWidget(position, control)
-        route = copy_route(UnsubmittedWork(work.row.assignment, row.student), "run")
+        origin = UnsubmittedWork(work.row.assignment, row.student)
         self._run_button = button(_("&Run"), "saved_work.run", icon_name="play", on_click=self.accept)
-        self._run_button.clicked.connect(lambda: page.context.navigate(route))
+        self._run_button.clicked.connect(lambda: self._run(origin))
         self.view.add_tool(self._run_button)
         self._run_button.hide()
         self.finished.connect(lambda _result: self.view.close_file())
@@ -68,13 +69,26 @@ class SavedWorkDialog(Dialog):
                 _("No saved work"), _("Open Grade to see what was submitted.") if row.versions else ""
             )
             return
-        # The file that they changed last is the one that they need help with.
-        files = sorted(saved.files, key=lambda file: (file.is_starter, -file.time))
+        # The file that they changed last is the one that they need help with, unless their program wrote it.
+        files = sorted(
+            saved.files,
+            key=lambda file: (
+                run_mark(file.entry.name, file.entry.sha256) in saved.run_marks,
+                file.is_starter,
+                -file.time,
+            ),
+        )
         self._files.replace_items([(file.entry.name, saved.files.index(file)) for file in files])
         self._files.setCurrentIndex(0)
         self._files.show()
         self._run_button.setVisible(any(is_program(file.entry.name) for file in files))
         await self._show_file()
+
+    def _run(self, origin: UnsubmittedWork) -> None:
+        """Run the program that is shown, or else the assignment's usual one."""
+        assert self._saved is not None
+        name = self._saved.files[self._files.currentData()].entry.name
+        self._page.context.navigate(copy_route(origin, "run", name if is_program(name) else ""))
 
     async def _show_file(self) -> None:
         assert self._saved is not None

@@ -120,6 +120,8 @@ class CopyPage(EditorPage):
             if is_projecting:
                 self.results.forget_tests()
             self._show_copy(self._copy)
+            self.source.focus_editor()  # or a game's Space would press the button again
+            self.results.focus_program()
 
     def _show_copy(self, copy: ProgramCopy) -> None:
         self.results.suite = copy.suite.for_students() if self._is_projecting else copy.suite

@@ -108,9 +108,16 @@ class EditorPage(Page):
         self.loaded.connect(self._prepare_next_run)
 
     def lay_out(
-        self, actions: Sequence[QWidget], file_actions: Sequence[MenuEntry], notices: Sequence[QWidget]
+        self,
+        actions: Sequence[QWidget],
+        file_actions: Sequence[MenuEntry],
+        notices: Sequence[QWidget],
+        side_action: QWidget | None = None,
     ) -> None:
-        """Build the page, with further buttons after Run tests and further entries in the file menu."""
+        """Build the page, with further buttons after Run tests and further entries in the file menu.
+
+        `side_action` stands below the side column, whichever tab is in front.
+        """
         entries: list[MenuEntry] = [
             ("new", "plus", _("New file ..."), self.source.ask_for_new_file),
             ("delete", "close", _("Delete this file"), lambda: self.tasks.start(self.source.delete_file())),
@@ -127,8 +134,11 @@ class EditorPage(Page):
             "code.rows", _("Code and output"), writing, self.results, sizes=[640, 360], gap=8
         )
         work.setOrientation(Qt.Orientation.Vertical)
+        side: QWidget = self.side
+        if side_action is not None:
+            side = wrap_layout(vbox(self.side, hbox(side_action, None), stretch=0))
         self._columns = make_splitter(
-            "code.columns", _("Instructions and code"), self.side, work, sizes=[290, 710], gap=16
+            "code.columns", _("Instructions and code"), side, work, sizes=[290, 710], gap=16
         )
         content = wrap_layout(vbox(self._columns, margins=(20, 10, 16, 10)))
         self.set_content(ContentWithNotices(content, *notices))

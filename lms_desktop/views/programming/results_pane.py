@@ -94,6 +94,10 @@ class ResultsPane(QWidget):
             self._console.show_end(_("You stopped the program."), "warning")
             self._finish()
 
+    def focus_program(self) -> None:
+        """Give the keyboard back to a running program that needs it, after a button has taken it."""
+        self._console.focus_program()
+
     def forget_tests(self) -> None:
         """Stop the tests and remove their results, which may include hidden ones. A program goes on."""
         if self._stack.currentWidget() is self._results:

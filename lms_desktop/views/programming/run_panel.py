@@ -109,6 +109,14 @@ class RunPanel(QWidget):
             self.drawing_changed.emit(False)
         self._end.setEnabled(False)
 
+    def focus_program(self) -> None:
+        """Give the keyboard to the program, if it waits for a line or listens for keys."""
+        view = self.drawing.view
+        if self._end.isEnabled():
+            self.input.setFocus()
+        elif view.is_running and view.scene.window.wants_keys and view.isVisible():
+            view.setFocus()
+
     def _on_events(self, events: list[RunEvent]) -> None:
         for event in events:
             if event.kind == "stderr":

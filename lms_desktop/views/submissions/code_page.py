@@ -29,7 +29,6 @@ from lms_desktop.views.viewer.file_actions import show_folder
 from lms_desktop.views.widgets.common import (
     Banner,
     button,
-    hbox,
     label,
     relabel,
     shortcut,
@@ -76,19 +75,6 @@ class CodePage(EditorPage):
             icon_name="send",
             on_click=lambda: self.tasks.start(self._hand_in(), key="submit"),
         )
-        self.side.addTab(self._build_task(), _("Instructions"))
-        file_actions = (
-            ("history", "history", _("Earlier versions ..."), lambda: self.tasks.start(self._show_history())),
-            ("open", "open", _("Open folder"), lambda: self.tasks.start(self._open_folder())),
-        )
-        notices = (critical(self._problems), critical(self._late), self._closed)
-        self.lay_out([self._submit], file_actions, notices)
-        shortcut(self, "Ctrl+S", lambda: self.tasks.start(self._save(), key="save"))
-        app = cast(QGuiApplication, QGuiApplication.instance())
-        app.applicationStateChanged.connect(self._on_application_state)
-
-    def _build_task(self) -> QWidget:
-        self._task = TaskView(self.context, "assignment")
         self._hand = button(
             _("Raise hand"),
             "code.hand",
@@ -96,8 +82,21 @@ class CodePage(EditorPage):
             icon_name="flag",
             on_click=lambda: self.tasks.start(self._toggle_hand(), busy=self._hand),
         )
+        self.side.addTab(self._build_task(), _("Instructions"))
+        file_actions = (
+            ("history", "history", _("Earlier versions ..."), lambda: self.tasks.start(self._show_history())),
+            ("open", "open", _("Open folder"), lambda: self.tasks.start(self._open_folder())),
+        )
+        notices = (critical(self._problems), critical(self._late), self._closed)
+        self.lay_out([self._submit], file_actions, notices, self._hand)
+        shortcut(self, "Ctrl+S", lambda: self.tasks.start(self._save(), key="save"))
+        app = cast(QGuiApplication, QGuiApplication.instance())
+        app.applicationStateChanged.connect(self._on_application_state)
+
+    def _build_task(self) -> QWidget:
+        self._task = TaskView(self.context, "assignment")
         self._privacy = label("", "small", wrap=True)
-        return wrap_layout(vbox(self._task, self._privacy, hbox(self._hand, None), stretch=0))
+        return wrap_layout(vbox(self._task, self._privacy, stretch=0))
 
     @property
     def content_course(self) -> int | None:
@@ -183,6 +182,7 @@ class CodePage(EditorPage):
         self.context.workspaces.wake(self._route.key)
 
     async def _toggle_hand(self) -> None:
+        self.results.focus_program()
         await self._reporter.set_hand(not self._reporter.hand)
         self.context.workspaces.wake(self._route.key)
         self._show_status()

@@ -15,6 +15,7 @@ from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rubrics.rubrics import set_names_hidden
 from lms_desktop.client.programming.copies import choose_nameless_paths
 from lms_desktop.client.programming.projects import TemporaryCopy
+from lms_desktop.client.submissions.run_marks import content_mark
 from lms_desktop.client.tutor.tutor_settings import list_settings, update_setting
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.demo.content.programming import STARTER, publish_programming
@@ -95,7 +96,9 @@ print("ran")
     grader.wait_for_text("0 of 5 tests passed")
 
     size = grader.find("code.text").fontInfo().pixelSize()
+    grader.find("code.project").setFocus()
     grader.press("code.project")
+    assert grader.window.focusWidget() is grader.find("code.text")
     assert grader.find("code.text").fontInfo().pixelSize() >= 1.5 * size
     names = list_files(grader)
     assert "mia" not in f"{grader.window.windowTitle()} {names}".lower()
@@ -116,6 +119,26 @@ print("ran")
     assert list(scratch.rglob("stolen")) == []
     assert outside.read_text() == "the teacher's"
     assert list_files(grader) == ["data.txt", "main.py", "… notes.txt"]
+
+
+def test_a_tile_shows_and_runs_the_program_that_she_changed_last(request, run, scenario, assignment) -> None:
+    mia = scenario.classroom.students[0]
+    workspace = Workspace(mia, run(get_assignment(mia, assignment)))
+    run(workspace.open())
+    write(workspace.folder.path / "game.py", "print('her game')")
+    run(workspace.sync())
+    run(workspace.expect_run_files({"best.txt": content_mark("best.txt", b"1")}))
+    write(workspace.folder.path / "best.txt", "1")
+    run(workspace.sync(checkpoint=True))
+
+    grader = request.getfixturevalue("grader")
+    go(grader, Route("live", scenario.classroom.course, item=assignment))
+    tiles = grader.page.tiles
+    tiles.opened.emit(next(tile for tile in tiles.tiles if "Mia" in tile.name))
+    assert grader.find("saved_work.files").currentText() == "game.py"
+    grader.press("saved_work.run")
+    grader.wait_for_text("The program finished")
+    assert grader.find("run.output").toPlainText() == "her game\n"
 
 
 def test_anonymous_grading_stays_anonymous_and_back_returns_to_the_student(

@@ -70,6 +70,12 @@ def test_a_game_takes_the_side_column_and_the_keys(student):
     student.wait_until(lambda: "clicked" in output_of(student))
     assert find_accessibility_problems(page) == []
 
+    hand = student.find("code.hand")
+    hand.setFocus()
+    hand.click()
+    student.wait_until(lambda: "Lower hand" in hand.text())
+    assert view.hasFocus(), "The game goes on while she waits."
+
     QTest.keyClick(view, Qt.Key.Key_X)
     QTest.keyClick(view, Qt.Key.Key_Escape)
     assert "ZeroDivisionError" in finish(student)
