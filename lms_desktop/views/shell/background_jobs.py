@@ -59,10 +59,13 @@ class BackgroundJobs(QObject):
         """Release the quiz scores that arrive with these changes, if their quiz asks for that."""
         if self._session.person.role is Role.STUDENT or not self._is_present():
             return
-        self._scores = self._scores or ArrivingScores(self._session)
+        self._scores = self._scores or ArrivingScores(self._session, self._report_unreleased)
         self._scores.note(changes)
         if changes.areas & ARRIVAL_CHANGES and not self._tasks.is_running("scores"):
             self._tasks.start(self._scores.run(), key="scores")
+
+    def _report_unreleased(self, error: ClientError) -> None:
+        self._context.messages.error(error, "scores")
 
     def suspend(self) -> None:
         """Stop the jobs that hold decrypted data, before the app is locked."""

@@ -1,19 +1,24 @@
 """Scores that are released as they arrive, and correct answers that wait for the end of the quiz."""
 
 import asyncio
+from unittest.mock import patch
 
+import pytest
 from msgspec.structs import replace
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.client.audit.erasure import erase, find_personal_content
+from lms_desktop.client.audit.rejections import list_own_rejections, load_author_notices
 from lms_desktop.client.courses import copy
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.extensions import close_assignment, grant_extension
 from lms_desktop.client.courses.years import finish_year, load_years
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, NodeRequestError
 from lms_desktop.client.grading.grade_drafts import EnteredGrade, save_grade_drafts
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.quizzes.held_answers import send_held_answers
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer, SharedScoringState
+from lms_desktop.client.grading.release import arriving_scores, automatic_release
 from lms_desktop.client.grading.release.arriving_scores import ArrivingScores
 from lms_desktop.client.grading.release.automatic_release import release_arrived_scores, set_automatic_release
 from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
@@ -45,10 +50,24 @@ async def run_page(staff, quiz):
 
 
 async def run_job(staff, standby_s=0.01):
-    """Do what the app does on any page after signing in."""
-    job = ArrivingScores(staff, standby_s)
+    """Do what the app does on any page after signing in, and return the errors that it shows."""
+    errors = []
+    job = ArrivingScores(staff, errors.append, standby_s)
     job.note(ChangeSet.unscoped(Changes.SUBMISSIONS))
     await job.run()
+    return errors
+
+
+def failing_once(function, error):
+    """Return a stand-in for a coroutine function, whose first call raises `error`."""
+    errors = [error]
+
+    async def call(*args, **kwargs):
+        if errors:
+            raise errors.pop()
+        return await function(*args, **kwargs)
+
+    return call
 
 
 async def decryptable(student, quiz):
@@ -248,6 +267,82 @@ async def test_scores_with_the_key_wait_for_a_person_while_a_reopened_quiz_runs(
     await run_page(staff, quiz)
     assert await count_releases(staff, absent, quiz) == 0
     assert (await preview_release(staff, assignment=quiz.assignment)).shows_answers_early
+
+
+@async_test
+async def test_an_assistants_app_does_not_release_the_key_of_a_reopened_quiz(classroom):
+    staff = classroom.instructor
+    first, absent = classroom.students
+    assistant = await add_assistant(classroom)
+    await save_group(classroom, staff, [absent], [assistant])
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    await set_automatic_release(staff, quiz, is_on=True)
+    await take(first, quiz, "Porto")
+    await close_assignment(staff, assignment=quiz.assignment)
+    await run_job(staff)
+
+    await close_assignment(staff, assignment=quiz.assignment, closed=False)
+    await enrol_newcomer(classroom.admin, classroom.course)  # The assistant does not see this student.
+    await take(absent, quiz, "Faro")
+    await run_job(assistant)
+    assert await count_releases(staff, absent, quiz) == 0
+
+
+@pytest.mark.parametrize(
+    ("owner", "name", "error"),
+    [
+        (QuizScorer, "score", NodeRequestError("unavailable", "The computer with the questions is off.")),
+        (QuizScorer, "score", CannotDecryptError("A colleague has yet to share the key.")),
+        (arriving_scores, "load_records", NodeRequestError("timeout", "The service is busy.")),
+    ],
+    ids=["file", "key", "listing"],
+)
+@async_test
+async def test_the_last_score_is_released_after_a_passing_failure(classroom, owner, name, error):
+    staff = classroom.instructor
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    await set_automatic_release(staff, quiz, is_on=True)
+    await take(classroom.students[0], quiz, "Porto")
+    with patch.object(owner, name, failing_once(getattr(owner, name), error)):
+        await run_job(staff)
+    assert await count_releases(staff, classroom.students[0], quiz) == 1
+
+
+@async_test
+async def test_a_quiz_that_cannot_be_scored_is_reported_and_holds_up_no_other(classroom):
+    staff = classroom.instructor
+    student = classroom.students[0]
+    quizzes = [
+        await open_exam(staff, classroom.course, key=sample_quiz("short_answer")) for _each in range(2)
+    ]
+    for quiz in quizzes:
+        await set_automatic_release(staff, quiz, is_on=True)
+        await take(student, quiz, "Porto")
+    error = InvalidInputError("The grade is too large.")
+    with patch.object(QuizScorer, "score", failing_once(QuizScorer.score, error)):
+        assert await run_job(staff) == [error]
+    assert sorted([await count_releases(staff, student, quiz) for quiz in quizzes]) == [0, 1]
+
+
+@async_test
+async def test_an_app_that_loses_the_race_leaves_no_notice_and_releases_the_rest(classroom):
+    staff = classroom.instructor
+    await add_co_teacher(classroom)
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    await set_automatic_release(staff, quiz, is_on=True)
+    for student in classroom.students:
+        await take(student, quiz, "Porto")
+
+    async def release_after_colleague(session, *, preview):
+        if preview.release_count == 2:
+            await release_grades(classroom.admin, preview=preview.only_for({student.person.number}))
+        return await release_grades(session, preview=preview)
+
+    with patch.object(automatic_release, "release_grades", release_after_colleague):
+        await run_job(staff)
+    assert [await count_releases(staff, student, quiz) for student in classroom.students] == [1, 1]
+    assert await list_own_rejections(staff)
+    assert await load_author_notices(staff) == []
 
 
 @async_test

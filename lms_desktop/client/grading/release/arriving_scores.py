@@ -9,12 +9,18 @@ A leader that is overtaken stands by in turn. The rules keep any race safe, so t
 import asyncio
 import random
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
-from lms_desktop.client.errors import CannotDecryptError
+from lms_desktop.client.errors import (
+    CannotDecryptError,
+    ClientError,
+    NodeRequestError,
+    NodeUnreachableError,
+    SignedOutError,
+)
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
 from lms_desktop.school.changes import ChangeScope, ChangeSet
@@ -55,10 +61,17 @@ class _WatchedQuiz:
 
 
 class ArrivingScores:
-    """Call `note` with each change, and keep `run` going. It holds answer keys, so drop it on locking."""
+    """Call `note` with each change, and keep `run` going. It holds answer keys, so drop it on locking.
 
-    def __init__(self, session: Session, standby_s: float = STANDBY_S) -> None:
+    Args:
+        on_error: Gets each error of one quiz that waiting would not cure. The other quizzes go on.
+    """
+
+    def __init__(
+        self, session: Session, on_error: Callable[[ClientError], None], standby_s: float = STANDBY_S
+    ) -> None:
         self._session = session
+        self._on_error = on_error
         self._standby_s = standby_s
         self._changes = ChangeSet()
         self._has_changes = asyncio.Event()
@@ -74,7 +87,12 @@ class ArrivingScores:
     async def run(self) -> None:
         """Release what has arrived, and return once nothing waits. Raises `ClientError`."""
         while True:
-            await self._release(self._take_changes())
+            changes = self._take_changes()
+            try:
+                await self._release(changes)
+            except NodeRequestError, NodeUnreachableError:  # The status bar reports a lost connection.
+                self.note(changes)  # After the last submission, nothing would announce them again.
+                await asyncio.sleep(self._standby_s)
             retries = [quiz.retry_at for quiz in self._quizzes.values() if quiz.retry_at is not None]
             if self._changes:
                 continue
@@ -101,8 +119,14 @@ class ArrivingScores:
             quiz.retry_at = None
             waiting = await self._list_unreleased(row)
             if waiting and (quiz.is_leading or self._should_take_over(quiz, waiting)):
-                with suppress(CannotDecryptError):  # It is left to a colleague, and holds up no other quiz.
+                try:
                     await self._release_quiz(row.assignment, quiz, waiting)
+                except CannotDecryptError, NodeRequestError:  # A key or a file may yet arrive.
+                    self._retry_later(quiz)
+                except NodeUnreachableError, SignedOutError:
+                    raise
+                except ClientError as error:
+                    self._on_error(error)
 
     async def _list_automatic(self, changes: ChangeSet) -> AsyncIterator[tuple[AssignmentRow, int]]:
         """Yield each affected quiz that asks for it, with the ID of the person who saved that choice."""

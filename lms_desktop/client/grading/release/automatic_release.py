@@ -4,15 +4,18 @@ from enum import Enum, auto
 
 from msgspec.structs import replace
 
+from lms_desktop.client.audit.rejections import clear_notice, list_own_rejections
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
-from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.release.grade_release import ReleasePreview, preview_release, release_grades
 from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.quizzes.release_state import load_release_state, save_release_state
 from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.school.grading.grades import GradeRelease
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.quizzes.quizzes import QuizRow
+from lms_desktop.school.records import RecordShare
 
 
 class ReleaseOutcome(Enum):
@@ -45,7 +48,7 @@ async def release_arrived_scores(session: Session, results: QuizResults) -> Rele
     if not arrived:
         return ReleaseOutcome.NOTHING_DUE
     preview = await preview_release(session, assignment=results.quiz.assignment)
-    if preview.shows_answers_early:
+    if _may_show_answers_early(results, preview):
         return ReleaseOutcome.NOTHING_DUE
     current = {line.row.student: line.row.grade for line in preview.lines}
     is_overtaken = any(current.get(student) != grade for student, grade in arrived.items())
@@ -57,13 +60,30 @@ async def release_arrived_scores(session: Session, results: QuizResults) -> Rele
     preview = preview.only_for(ready)
     if not preview.release_count:
         return ReleaseOutcome.OVERTAKEN if is_overtaken else ReleaseOutcome.NOTHING_DUE
+    position = (await session.status()).applied
     try:
         await release_grades(session, preview=preview)
     except CommandRejectedError as error:
         if error.code not in (Outcome.NOT_CURRENT, Outcome.ALREADY_RELEASED):
             raise
+        await _clear_notices(session, results.quiz.course, position)
         is_overtaken = True
     return ReleaseOutcome.OVERTAKEN if is_overtaken else ReleaseOutcome.RELEASED
+
+
+def _may_show_answers_early(results: QuizResults, preview: ReleasePreview) -> bool:
+    """An assistant sees only their groups, so their app cannot tell whether others can still take it."""
+    if results.grading_list.course.is_staff:
+        return preview.shows_answers_early
+    return results.quiz.settings.show_answers and not preview.holds_answers
+
+
+async def _clear_notices(session: Session, course_id: int, after: int) -> None:
+    """Clear the notices of a release that lost a race after a log index. The user has nothing to redo."""
+    for row in await list_own_rejections(session):
+        is_release = row.kind in (GradeRelease.KIND, RecordShare.KIND)
+        if is_release and row.course == course_id and row.position > after:
+            await clear_notice(session, row.rejection)
 
 
 def _has_arrived(results: QuizResults, row: GradingRow) -> bool:
