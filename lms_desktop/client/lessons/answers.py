@@ -69,6 +69,7 @@ class AnswerCollector:
         is_reachable: A storage node answered the last read. If none did, there may be more answers.
         has_read: A storage node has answered any read.
         arrived_s: When each student's last answer reached a storage node, by `elapsed_s`.
+        unreadable: The students whose last answer the user cannot decrypt, as after a passphrase reset.
     """
 
     def __init__(self, session: Session, poll: Poll, student: int = 0) -> None:
@@ -79,6 +80,7 @@ class AnswerCollector:
         self._answers: dict[int, dict[int, TimedAnswer]] = {}  # by student and time
         self._judged: tuple[Poll, AnyBody | None, dict[int, PollVerdict]] | None = None
         self.arrived_s: dict[int, float] = {}
+        self.unreadable: set[int] = set()
         self.is_reachable = True
         self.has_read = False
 
@@ -114,10 +116,12 @@ class AnswerCollector:
         saved = await decrypt_saved(
             self._session, self._subject, PollAnswer, list(filter(self._is_new, values)), is_reachable
         )
+        self.unreadable |= saved.unreadable
         for received, answer in saved.values:
             if not self._is_new(received):  # A concurrent read has overtaken this one.
                 continue
             student = received.value.author
+            self.unreadable.discard(student)
             self._versions[student] = received.value.version
             self.arrived_s[student] = now_s - received.age_ms / 1000
             for given_at, response in ((received.value.takeover, answer.response), *answer.earlier):

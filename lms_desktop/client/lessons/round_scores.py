@@ -138,6 +138,8 @@ class RoundScores:
         counted = self._counted.values()
         if not counted or not all(asked.answers.has_read for asked in counted):
             return None
+        if any(student in asked.answers.unreadable for asked in counted):
+            return None
         right = sum(bool(asked.verdicts.get(student, PollVerdict()).is_correct) for asked in counted)
         return right, len(counted)
 

@@ -22,6 +22,7 @@ from lms_desktop.client.lessons.steps import Poll
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import build_key
 from lms_desktop.client.quizzes.bank.shared_questions import find_graded_questions, load_stored_key
+from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.records import load_record, read_blob, save_record, upload_blob
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
@@ -87,11 +88,14 @@ async def plan_round(bank: ItemBank, quiz: PlanItem) -> RoundPlan:
         CannotDecryptError: The quiz is not available on this computer.
     """
     key, graded = await _load_questions(bank, quiz)
+    withdrawn = (await load_quiz(bank.session, quiz.record)).withdrawn if quiz.record else ()
     items: list[QuizItem] = []
     skipped = []
     for prompt in key.content().draw(secrets.token_bytes(16)):
         item = key.items[prompt.item]
         reason = _find_obstacle(item, graded.get(prompt.item), len(items))
+        if prompt.item in withdrawn:
+            reason = _("Withdrawn")
         if reason:
             skipped.append(SkippedQuestion(item.title, reason))
         else:
@@ -159,21 +163,22 @@ class RoundPlayer:
         return await self.ask(RoundPlace(round_id, 1, len(plan.items), seconds))
 
     async def go_on(self, poll: Poll) -> WriteResult:
-        """Ask the question after `poll` or, after the last, show the round's result."""
+        """Ask the question after `poll` or, after the last, show the result. Raises like `teaching.ask`."""
         place = poll.content.round
         assert place is not None
         if place.number == place.length:
             return await teaching.end_round(self._session, poll)
-        return await self.ask(replace(place, number=place.number + 1))
+        return await self.ask(replace(place, number=place.number + 1), follows=poll)
 
-    async def ask(self, place: RoundPlace) -> WriteResult:
+    async def ask(self, place: RoundPlace, *, follows: Poll | None = None) -> WriteResult:
         """Ask one question of a round. Raises `ClientError` if the round is not available here."""
         if self._loaded is None or self._loaded[0] != place.round:
             content = await self._load_record(place.round)
             data = await read_blob(self._session, content.blob) if content.blob else content.inline
             self._loaded = place.round, decode(RoundItems, data, limit=MAX_QUIZ_BYTES)
         item = self._loaded[1][place.number - 1]
-        return await teaching.ask(self._session, self.course, PollQuestion(item.prompt(), item.body), place)
+        question = PollQuestion(item.prompt(), item.body)
+        return await teaching.ask(self._session, self.course, question, place, follows=follows)
 
     async def find_unfinished(self) -> UnfinishedRound | None:
         """Return the latest round, if it is recent and has questions that were not revealed."""

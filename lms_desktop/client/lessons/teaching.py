@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.items import AnyBody
 from lms_desktop.assessment.prompts import Response
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.lessons.answers import AnswerCollector, poll_time
 from lms_desktop.client.lessons.countdown import PollCountdown
 from lms_desktop.client.lessons.questions import PollQuestion, choice_key
@@ -21,6 +22,7 @@ from lms_desktop.client.lessons.steps import Poll, load_step, open_polls
 from lms_desktop.client.lessons.totals import PollResult, count_answers
 from lms_desktop.client.records import load_records, save_record, upload_blob
 from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import list_members
 from lms_desktop.school.lessons import (
     ANSWER_TTL_S,
@@ -170,14 +172,24 @@ async def show_item(session: Session, course: int, plan_id: int) -> WriteResult:
 
 
 async def ask(
-    session: Session, course: int, question: PollQuestion, place: RoundPlace | None = None
+    session: Session,
+    course: int,
+    question: PollQuestion,
+    place: RoundPlace | None = None,
+    *,
+    follows: Poll | None = None,
 ) -> WriteResult:
-    """Ask the class a question, in place of any earlier one. Raises like `save_record`."""
+    """Ask the class a question, in place of any earlier one. Raises like `save_record`.
+
+    Args:
+        follows: The poll from which the user goes on. If the lesson has since left it, `InvalidInputError` is
+            raised, because asking the next question twice would drop the answers that it already has.
+    """
     await session.require_supported(LessonPoll)
     images = question.prompt.images
     blob = await upload_blob(session, encode(images)) if images else None
     content = LessonPoll(replace(question.prompt, images=()), 0, blob=blob, round=place)
-    return await _start_poll(session, course, content, question.key)
+    return await _start_poll(session, course, content, question.key, follows)
 
 
 async def ask_again(session: Session, counter: PollCounter, *, stays_in_round: bool = True) -> WriteResult:
@@ -197,9 +209,24 @@ def _id_after(polls: Sequence[Poll], now: int) -> int:
     return max([now, *(poll.id + 1 for poll in polls)])
 
 
-async def _start_poll(session: Session, course: int, content: LessonPoll, key: AnyBody | None) -> WriteResult:
+def _is_current(poll: Poll, latest: Sequence[Poll]) -> bool:
+    """Return whether the class still sees a poll's question. `latest` has the course's last poll, if any."""
+    return not any(
+        each.id > poll.id
+        or (each.id == poll.id and (each.ends_round or each.content.state is PollState.CLOSED))
+        for each in latest
+    )
+
+
+async def _start_poll(
+    session: Session, course: int, content: LessonPoll, key: AnyBody | None, follows: Poll | None = None
+) -> WriteResult:
     now = await session.now_ms()
     previous = await load_recent_polls(session, course, 1)
+    if follows is not None and not _is_current(follows, previous):
+        raise InvalidInputError(
+            _("The lesson has already moved on."), hint=_("Check what the class sees, and go on from there.")
+        )
     poll_id = _id_after(previous, max(now, content.round.round if content.round else 0))
     if key is not None:  # Saves commit in order, so the poll is never there without its key.
         await save_record(session, PollNotes(key), course=course, slot=poll_id, wait_s=0)
@@ -218,7 +245,12 @@ async def set_key(session: Session, counter: PollCounter, correct: int | None) -
 
 
 async def reveal(session: Session, poll: Poll) -> WriteResult:
-    """Stop taking answers, and publish the key."""
+    """Stop taking answers, and publish the key unless the lesson has already left the question.
+
+    A countdown runs on each instructor's screen, so it can end just after End round or Ask again elsewhere.
+    """
+    if not _is_current(poll, await load_recent_polls(session, poll.course, 1)):
+        return await _finish(session, poll, replace(poll.content, state=PollState.REVEALED))
     notes = await load_records(session, PollNotes, course=poll.course, slot=poll.id)
     key = notes[0].content.key if notes else None
     return await _finish(session, poll, replace(poll.content, state=PollState.REVEALED, key=key))
@@ -236,12 +268,22 @@ async def end_round(session: Session, poll: Poll) -> WriteResult:
     return await _finish(session, poll, replace(poll.content, state=PollState.REVEALED, round=place))
 
 
+def _keep_finished(content: LessonPoll, stored: LessonPoll) -> LessonPoll:
+    """Merge a step with a colleague's earlier one. Verdicts must not change, and nothing may reopen."""
+    is_over = stored.round is not None and stored.round.is_over
+    return replace(
+        content,
+        state=max(content.state, stored.state),
+        key=content.key or stored.key,
+        ended_at=stored.ended_at,
+        also_in_time=stored.also_in_time,
+        round=stored.round if is_over else content.round,
+    )
+
+
 async def _finish(session: Session, poll: Poll, content: LessonPoll) -> WriteResult:
     for record in await load_records(session, LessonPoll, course=poll.course, slot=poll.id):
-        stored = record.content  # A colleague may have been first, and verdicts must not change.
-        content = replace(
-            content, key=content.key or stored.key, ended_at=stored.ended_at, also_in_time=stored.also_in_time
-        )
+        content = _keep_finished(content, record.content)
     counter = PollCounter(session, poll)
     if content.ended_at is None:
         content = await counter.stop_answers(content)
