@@ -278,13 +278,15 @@ async def test_an_assistants_app_does_not_release_the_key_of_a_reopened_quiz(cla
     quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
     await set_automatic_release(staff, quiz, is_on=True)
     await take(first, quiz, "Porto")
-    await close_assignment(staff, assignment=quiz.assignment)
     await run_job(staff)
+    await close_assignment(staff, assignment=quiz.assignment)
+    await send_held_answers(staff)
 
     await close_assignment(staff, assignment=quiz.assignment, closed=False)
     await enrol_newcomer(classroom.admin, classroom.course)  # The assistant does not see this student.
     await take(absent, quiz, "Faro")
     await run_job(assistant)
+    assert b"Lisbon" not in await decryptable(absent, quiz)
     assert await count_releases(staff, absent, quiz) == 0
 
 
