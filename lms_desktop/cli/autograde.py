@@ -33,6 +33,7 @@ from lms_desktop.sandbox.image import prepare_image
 from lms_desktop.sandbox.importer import ImportedTests
 from lms_desktop.sandbox.layout import absent_modules, find_script, referenced_paths
 from lms_desktop.sandbox.process import ProgramFiles, Sandbox
+from lms_desktop.sandbox.run_output import Originals, read_run_output, with_originals
 from lms_desktop.system import filesystem
 
 
@@ -225,10 +226,10 @@ def _find_submissions(parent: Path) -> list[Path]:
 
 
 def _grade_submission(
-    autograder: Autograder, student: str, folder: Path, helpers: list[CodeTest]
+    autograder: Autograder, student: str, folder: Path, originals: Originals, helpers: list[CodeTest]
 ) -> list[CaseResult]:
     try:
-        files = read_program(folder)
+        files = with_originals(read_program(folder), originals)
         for module, differs in _own_versions(files, helpers).items():
             if differs:
                 text = _("{student}: {name} from TESTS replaces theirs. If it is a model solution, move it.")
@@ -244,6 +245,7 @@ def _grade_submission(
 def _grade(options: argparse.Namespace) -> None:
     imported = _import_tests(options.tests, options.script)
     folders = _find_submissions(options.submissions)
+    run_output = read_run_output(options.submissions)
     if options.json:
         options.json.open("a").close()  # fail before the work
     suite = _build_suite(imported, folders, options)
@@ -258,7 +260,7 @@ def _grade(options: argparse.Namespace) -> None:
         autograder = Autograder(sandbox, suite)
         for folder in folders:
             student = folder.name.encode(errors="replace").decode()
-            results = _grade_submission(autograder, student, folder, helpers)
+            results = _grade_submission(autograder, student, folder, run_output.get(folder.name, {}), helpers)
             report[folder.name] = {result.name: result.status for result in results}
             print(f"{student}: {_summarize(results, suite)}", flush=True)
     if options.json:

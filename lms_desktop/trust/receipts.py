@@ -66,6 +66,9 @@ class FileEntry(Record):
 FileEntries = Annotated[tuple[FileEntry, ...], Meta(min_length=1, max_length=MAX_FILES)]
 """Files in the order in which they are concatenated in their blob."""
 SubmissionFiles = Annotated[tuple[FileEntry, ...], Meta(max_length=MAX_SUBMISSION_FILES)]
+MAX_RUN_MARKS: Final = 1_500
+RunMarks = Annotated[tuple[Annotated[bytes, Meta(max_length=12)], ...], Meta(max_length=MAX_RUN_MARKS)]
+"""Identifies the files that are as the editor's Run left them. See `client.submissions.run_marks`."""
 
 
 class StorageAttestation(SignedRecord):

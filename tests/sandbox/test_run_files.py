@@ -131,7 +131,18 @@ def plan_for(written, files, max_bytes=1_000):
 
 @pytest.mark.parametrize(
     "name",
-    ["12:30.txt", "con.txt", "dot.", "a\\..\\b", "x\u202e.txt", "MAIN.PY", "LIB", "Main.py/x", ".git/config"],
+    [
+        "12:30.txt",
+        "con.txt",
+        "dot.",
+        "a\\..\\b",
+        "x\u202e.txt",
+        "MAIN.PY",
+        "LIB",
+        "Main.py/x",
+        ".git/config",
+        ".git",
+    ],
 )
 def test_a_name_that_is_unsafe_on_some_computer_is_refused(name):
     plan = plan_for({name: b"x", "good.txt": b"x"}, {"main.py": b"", "lib/a.txt": b""})

@@ -95,6 +95,7 @@ async def _describe_files(session: Session, version: SubmissionRow) -> TeamWork:
         file_key=FileKey(item_key, encryption_context(version, SUBMISSION)).export(),
         files=details.files,
         file_list_size=details.file_list.size if details.file_list else 0,
+        run_marks=details.run_marks,
     )
 
 

@@ -161,7 +161,8 @@ class TeamSubmission(ProgramOrigin):
             session, course=row.course, assignment=self.assignment, submission=self.submission
         )
         files = await read_stored_program(await version.open(session))
-        return replace(await _copy_work(session, row, files), description=version.title)
+        copy = await _copy_work(session, row, files, version.content.run_marks)
+        return replace(copy, description=version.title)
 
 
 @dataclass(frozen=True)

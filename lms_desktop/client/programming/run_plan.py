@@ -78,9 +78,8 @@ class ProjectSnapshot:
 
 def plan_changes(changes: FileChanges, project: ProjectSnapshot, protected: Collection[str] = ()) -> RunPlan:
     """Return how to save a run's changes. The files in `protected` are treated like programs."""
-    planner = _RunPlanner(
-        project, protected, [*changes.files, *(f"{name}/_" for name in changes.new_folders)]
-    )
+    as_folders = (f"{name}/_" for name in (*changes.files, *changes.new_folders))
+    planner = _RunPlanner(project, protected, [*changes.files, *as_folders])
     planner.plan.discarded |= changes.discarded
     planner.plan.removed_folders = changes.removed_folders
 
@@ -144,8 +143,8 @@ class _RunPlanner:
         """Return why there cannot be a file of this name, or ""."""
         if not _is_portable(name):
             return _("This name does not work on every computer. Choose another.")
-        # Tools outside the sandbox run what they find in folders such as .git.
-        if self._kinds.get(name) not in (None, GeneratedKind.CONFIG):
+        # Tools outside the sandbox run what they find in folders such as .git. A file would displace one.
+        if {self._kinds.get(name), self._kinds.get(f"{name}/_")} - {None, GeneratedKind.CONFIG}:
             return _("Other programs use this name for their own files. Choose another.")
         folded = fold_name(name)
         is_taken = folded in self._folded_names or self._files_by_folder[folded] > 0

@@ -12,9 +12,8 @@ from collections.abc import Collection, Iterable
 from typing import Final
 
 from lms_desktop.client.files.autosave_kinds import AutosaveKind
-from lms_desktop.client.keys.encryption import MAX_RUN_MARKS, RunMarks
 from lms_desktop.client.session import Session
-from lms_desktop.trust.receipts import FileEntry
+from lms_desktop.trust.receipts import MAX_RUN_MARKS, FileEntry, RunMarks
 from lms_desktop.wire import Record
 
 _PART_BYTES: Final = 6
@@ -61,6 +60,12 @@ async def load_local_marks(session: Session, assignment: int) -> tuple[bytes, ..
     """Return what `save_local_marks` has stored on this computer. Raises `FileWriteError`."""
     saved = await session.local_autosaves.load(_autosave_name(assignment), LocalRunMarks)
     return saved.marks if saved else ()
+
+
+async def has_local_workspace(session: Session, assignment: int) -> bool:
+    """Return whether this computer has the workspace, and so knows its marks. Raises `FileWriteError`."""
+    name = f"{AutosaveKind.WORKSPACE.prefix}{assignment}"
+    return name in await session.local_autosaves.names(name)
 
 
 async def save_local_marks(session: Session, assignment: int, marks: Collection[bytes]) -> None:

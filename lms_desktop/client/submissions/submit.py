@@ -41,7 +41,7 @@ from lms_desktop.client.session import CommandRef, Session, rejection_error
 from lms_desktop.client.submissions.claims import find_claim_nonce
 from lms_desktop.client.submissions.decryption import DecryptedSubmission, decrypt_own_details
 from lms_desktop.client.submissions.file_selection import ChosenFolder, select_files
-from lms_desktop.client.submissions.run_marks import load_local_marks, valid_marks
+from lms_desktop.client.submissions.run_marks import has_local_workspace, load_local_marks, valid_marks
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _
@@ -814,14 +814,18 @@ async def _encrypt_and_queue(
 
 
 async def _find_run_marks(session: Session, upload: PendingUpload) -> set[bytes]:
-    """Return the marks of this computer's workspace, and of a version that files were carried over from."""
+    """Return the marks of this computer's workspace, and of a version that files may have come from.
+
+    Without the workspace, as on the web page, a file counts as output if it did in the last version.
+    """
     marks: set[bytes] = set()
     if not any(is_program(entry.file.name) for entry in upload.files):
         return marks
     with contextlib.suppress(FileWriteError, CannotDecryptError):  # must not keep her from submitting
         marks.update(await load_local_marks(session, upload.assignment))
         has_carried_files = any(entry.is_carried_over for entry in upload.files)
-        if has_carried_files and (last := await _last_version(session, upload.assignment)):
+        follows_last = has_carried_files or not await has_local_workspace(session, upload.assignment)
+        if follows_last and (last := await _last_version(session, upload.assignment)):
             marks.update(session.decryptor.decrypt_as_student(last, SubmissionContent).run_marks)
     return marks
 

@@ -14,6 +14,7 @@ from lms_desktop.client.files.file_names import fold_name
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, open_submission
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.answer_autosaves import TypedAnswer, merge_answers
+from lms_desktop.client.submissions.run_marks import run_mark
 from lms_desktop.client.submissions.submit import attachment_names, submit_contents
 from lms_desktop.client.workspaces import storage
 from lms_desktop.client.workspaces.import_export import files_to_submit
@@ -39,6 +40,7 @@ class CollectableWork:
         kept: The files of the current version that no saved work replaces, and that stay in the new one.
         received: When a storage node had all of this work, in Unix ms, or None to use its commit time.
         run_marks: See `WorkspaceState`.
+        late_output: The names of the `files` that Run wrote after the due date, if the rest is on time.
     """
 
     row: GradingRow
@@ -50,6 +52,7 @@ class CollectableWork:
     kept: Sequence[FileEntry] = ()
     received: int | None = None
     run_marks: Sequence[bytes] = ()
+    late_output: Collection[str] = ()
 
 
 async def preview_collection(
@@ -88,16 +91,15 @@ async def preview_collection(
         is_complete = not errors and workspaces.is_complete
         files = files_to_submit(state.files, grading_list.row.content)
         kept = _not_replaced(submitted, files)
-        # Running the program after the due date must not make the work late.
         output = state.output_names(grading_list.row.content)
-        written = [file for file in files if file.entry.name not in output]
-        received = await arrivals.find_received(row, written, kept)
+        received, late_output = await arrivals.find_received(row, files, kept, output)
         if states or state.files or row.current_submission:
             reason = _skip_reason(grading_list, row, files, kept, state.time, now, output)
         else:
             reason = _("No saved work") if is_complete and not has_unreadable else _("Cannot be collected")
         notes = (
             (not reason and has_passed(row.due, received or now), _("Counts as late")),
+            (not reason and late_output, _("Files that Run wrote after the due date are not collected")),
             (has_unreadable, _("You cannot open some of the saved work")),
             (row.student in quarantined, _("A save from before a passphrase reset awaits the student")),
             (not is_complete, year_archive_notice(*errors) or _("Newer work is on a computer that is off")),
@@ -110,7 +112,9 @@ async def preview_collection(
         saved_at = min(state.time, now)
         typed = answer.text.encode()
         result.append(
-            CollectableWork(row, files, saved_at, reason, note, typed, kept, received, state.run_marks)
+            CollectableWork(
+                row, files, saved_at, reason, note, typed, kept, received, state.run_marks, late_output
+            )
         )
         if on_progress is not None:
             on_progress(len(result), len(rows))
@@ -128,11 +132,19 @@ class _Arrivals:
     now: int
 
     async def find_received(
-        self, row: GradingRow, files: Sequence[WorkspaceFile], kept: Sequence[FileEntry]
-    ) -> int | None:
-        """Return `CollectableWork.received`. Before rules version 4, a submission cannot record it."""
+        self,
+        row: GradingRow,
+        files: Sequence[WorkspaceFile],
+        kept: Sequence[FileEntry],
+        output: Collection[str],
+    ) -> tuple[int | None, set[str]]:
+        """Return `CollectableWork.received` and `late_output`. Both need rules version 4.
+
+        Running a program after the due date must not make the work late. Nor may it add to work that is on
+        time, because a program can write anything that is typed into it.
+        """
         if self.session.rules_version < 4:
-            return None
+            return None, set()
         states = self._witnessed(self.workspaces, row.student)
         if has_passed(row.due, self.now):  # A later sign-in may have replaced the autosave that was in time.
             in_time = await storage.read_state_at(
@@ -148,10 +160,15 @@ class _Arrivals:
         ):
             answers.append(answer)
             first_received.setdefault((await asyncio.to_thread(merge_answers, answers)).digest, time)
-        times = [first_received.get(file.entry.sha256, self.now) for file in files if not file.is_starter]
+        own = (file.entry for file in files if not file.is_starter)
+        by_name = {entry.name: first_received.get(entry.sha256, self.now) for entry in own}
+        times = [time for name, time in by_name.items() if name not in output]
         if kept:
             times.append(row.submitted or self.now)
-        return max(times, default=None)
+        received = max(times, default=None)
+        if has_passed(row.due, received or self.now):
+            return received, set()
+        return received, {name for name, time in by_name.items() if has_passed(row.due, time)}
 
     def _witnessed[V: ItemPlaintext](self, saved: SavedValues[V], student: int) -> list[tuple[V, int]]:
         return [
@@ -255,7 +272,10 @@ async def collect_work(session: Session, work: CollectableWork) -> OutboxItem:
     contents = [
         (replace(file.entry, executable=False), await read_collectable(session, work, file))
         for file in work.files
+        if file.entry.name not in work.late_output
     ]
+    # Marked as deleted, a starter file among them is still there for the tests.
+    marks = [*work.run_marks, *map(run_mark, work.late_output)]
     is_answer_attached = not work.typed.strip() and ANSWER_FILE_NAME in [
         file.name for file, _data in contents
     ]
@@ -263,6 +283,7 @@ async def collect_work(session: Session, work: CollectableWork) -> OutboxItem:
         current = await open_submission(session, version=row.current_version)
         names = {file.name for file in work.kept}
         contents += [(file, await current.read(file)) for file in current.files if file.name in names]
+        marks += current.run_marks
         if ANSWER_FILE_NAME in names:
             is_answer_attached = current.is_answer_attached
         contents.sort(key=lambda content: content[0].name)
@@ -275,5 +296,5 @@ async def collect_work(session: Session, work: CollectableWork) -> OutboxItem:
         replaces=row.current_submission,
         is_answer_attached=is_answer_attached,
         received=work.received,
-        run_marks=work.run_marks,
+        run_marks=marks,
     )

@@ -19,7 +19,6 @@ from lms_desktop.client.autosaves.synced_autosaves import WORKSPACE_TOPIC
 from lms_desktop.client.courses.file_requirements import is_required
 from lms_desktop.client.files.archives import PackedFile
 from lms_desktop.client.files.file_names import portable_paths
-from lms_desktop.client.keys.encryption import RunMarks
 from lms_desktop.client.submissions.run_marks import run_mark, valid_marks
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import DAY
@@ -28,7 +27,7 @@ from lms_desktop.school.limits import MAX_TIMESTAMP
 from lms_desktop.school.schema import Timestamp
 from lms_desktop.school.workspaces.workspaces import Dot
 from lms_desktop.trust.item_encryption import encrypted_size
-from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, FileEntry
+from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, FileEntry, RunMarks
 from lms_desktop.wire import Count, Hash, Record, Since
 
 CONFLICT_MARKER: Final = ".conflict-"
@@ -171,6 +170,7 @@ def merge(ours: WorkspaceState, theirs: WorkspaceState, dot: Dot, now: int = MAX
     their_files = theirs.by_name
     files = []
     copies = []
+    marks = {*ours.run_marks, *theirs.run_marks}
     for name in our_files | their_files:
         sides = [
             (side[name], other) for side, other in ((our_files, theirs), (their_files, ours)) if name in side
@@ -181,11 +181,13 @@ def merge(ours: WorkspaceState, theirs: WorkspaceState, dot: Dot, now: int = MAX
         if versions:
             *older, newest = sorted(versions, key=lambda file: (not file.is_starter, true_time(file.time)))
             files.append(newest)
-            copies += [
-                _rename(file, conflict_name(name, file.entry.sha256), dot)
-                for file in older
-                if file.entry.sha256 != newest.entry.sha256 and not newest.is_starter
-            ]
+            for file in older:
+                sha256 = file.entry.sha256
+                if sha256 != newest.entry.sha256 and not newest.is_starter:
+                    copy_name = conflict_name(name, sha256)
+                    copies.append(_rename(file, copy_name, dot))
+                    if run_mark(name, sha256) in marks:  # A new name does not make it the student's own.
+                        marks.add(run_mark(copy_name, sha256))
     entries = {file.entry for file in files}
     files += [copy for copy in copies if copy.entry not in entries]
     in_both = dict(ours.folders).keys() & dict(theirs.folders).keys()
@@ -196,7 +198,7 @@ def merge(ours: WorkspaceState, theirs: WorkspaceState, dot: Dot, now: int = MAX
         if name in in_both or not other.has_seen(added)
     }
     merged = ours.advance(files, dot, max(ours.time, theirs.time, key=true_time), theirs.clock)
-    return merged.with_folders(folders).with_folder_keys(theirs.folder_keys).with_run_marks(theirs.run_marks)
+    return merged.with_folders(folders).with_folder_keys(theirs.folder_keys).with_run_marks(marks)
 
 
 def merge_all(states: Iterable[WorkspaceState], now: int = MAX_TIMESTAMP) -> WorkspaceState:

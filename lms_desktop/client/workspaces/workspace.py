@@ -270,6 +270,7 @@ class Workspace:
         if newer is None:
             return
         await self._record_changes()  # What she saved during the download must not be dated earlier.
+        self._unrecorded_marks |= newer.run_marks
         untouched = {file.entry.name: file.entry.sha256 for file in self.state.files if file.is_starter}
         for entry, data in newer.contents.items():
             (name,) = portable_paths([entry.name])

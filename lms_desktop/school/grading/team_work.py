@@ -7,7 +7,7 @@ Nodes enforce the rest. They accept the records only for a confirmed partner, re
 ends the confirmation, and erase them with the submission. Each names that submission as its only part.
 """
 
-from typing import Final
+from typing import Annotated, Final
 
 from lms_desktop.i18n import N_
 from lms_desktop.school.courses.courses import teaches_student_sql
@@ -20,8 +20,8 @@ from lms_desktop.school.rules import CommandContext, require, require_row
 from lms_desktop.school.schema import Database, FileSize, Hash
 from lms_desktop.school.submissions.partners import TEAM_ANNOTATIONS, TEAM_WORK
 from lms_desktop.school.submissions.team_membership import PartnerState
-from lms_desktop.trust.receipts import SubmissionFiles
-from lms_desktop.wire import Count
+from lms_desktop.trust.receipts import RunMarks, SubmissionFiles
+from lms_desktop.wire import Count, Since
 
 
 def _require_team_submission(db: Database, command: RecordSave) -> None:
@@ -65,6 +65,7 @@ class TeamWork(RecordContent):
     file_key: Hash
     files: SubmissionFiles
     file_list_size: Count
+    run_marks: Annotated[RunMarks, Since(4)] = ()
 
     def __repr__(self) -> str:
         return f"TeamWork(number={self.number})"

@@ -1,6 +1,7 @@
 """The files that Run writes follow the student, and never change what tests and autograding find."""
 
 import asyncio
+import hashlib
 from pathlib import Path
 from unittest.mock import AsyncMock, patch
 
@@ -9,16 +10,26 @@ import pytest
 from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import NodeUnreachableError
-from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
+from lms_desktop.client.grading.partners import update_team
 from lms_desktop.client.programming.autograding import autograde_student
+from lms_desktop.client.programming.copies import TeamSubmission
 from lms_desktop.client.programming.projects import WorkspaceProject
 from lms_desktop.client.programming.running import ProgramRunner
 from lms_desktop.client.programming.suites import prepare_rubric, save_suite
-from lms_desktop.client.submissions.submit import add_previous_files, prepare_submission, submit_files
+from lms_desktop.client.submissions.run_marks import content_mark
+from lms_desktop.client.submissions.submit import (
+    add_previous_files,
+    prepare_submission,
+    submit_contents,
+    submit_files,
+)
 from lms_desktop.client.workspaces import storage
+from lms_desktop.client.workspaces.collecting import collect_work
 from lms_desktop.client.workspaces.import_export import prepare_workspace_submission
 from lms_desktop.client.workspaces.manager import WorkspaceManager
 from lms_desktop.client.workspaces.workspace import Workspace
+from lms_desktop.trust.receipts import FileEntry
 from tests.e2e.lab import DAY_MS, Classroom
 from tests.e2e.workspaces.computers import Computers, set_up_computers
 from tests.support.async_tests import async_test
@@ -35,6 +46,13 @@ def computers(classroom: Classroom, tmp_path: Path) -> Computers:
 
 def edit(workspace: Workspace) -> HeadlessEditor:
     return HeadlessEditor(WorkspaceProject(workspace))
+
+
+async def submit(workspace: Workspace) -> None:
+    session = workspace.session
+    prepared = await prepare_workspace_submission(workspace)
+    item = await submit_files(session, assignment=workspace.row.assignment, prepared=prepared)
+    await session.wait_for_outcome(item, "")
 
 
 async def list_versions(workspace: Workspace) -> list[dict[str, bytes]]:
@@ -78,8 +96,7 @@ async def test_high_scores_follow_the_student_but_tests_and_autograding_start_af
 
     prepared = await prepare_workspace_submission(second)
     assert "scores.txt" in [entry.file.name for entry in prepared.files]
-    item = await submit_files(second.session, assignment=computers.assignment, prepared=prepared)
-    await second.session.wait_for_outcome(item, "")
+    await submit(second)
     assert await passes_autograding(computers)
 
     home = await computers.sign_in("home")
@@ -92,6 +109,100 @@ async def test_high_scores_follow_the_student_but_tests_and_autograding_start_af
         await submit_files(home, assignment=computers.assignment, prepared=prepared), ""
     )
     assert await passes_autograding(computers)
+
+
+@async_test
+async def test_playing_on_after_submitting_keeps_the_newer_scores(computers: Computers) -> None:
+    workspace = await computers.open("1")
+    editor = edit(workspace)
+    await editor.run(CHANGE_STARTER)
+    await submit(workspace)
+    await editor.run()
+    await workspace.open()
+    assert await editor.data() == {"data.txt": b"used", "scores.txt": b"7 7 "}
+    assert await editor.tested_data() == {"data.txt": b"1 2 3"}
+
+
+@async_test
+async def test_output_stays_output_when_it_is_uploaded_again_without_the_workspace(
+    computers: Computers,
+) -> None:
+    """The web page and an exported folder both send plain files."""
+    workspace = await computers.open("1")
+    await edit(workspace).run(CHANGE_STARTER)
+    await submit(workspace)
+    await computers.upload(contents(workspace) | {"main.py": f"{CHANGE_STARTER}# edited at home"})
+    assert await passes_autograding(computers)
+
+
+@async_test
+async def test_output_stays_output_in_a_workspace_that_continues_from_a_submission(
+    computers: Computers,
+) -> None:
+    """As when the computer that has her workspace is off."""
+    session = await computers.sign_in("off")
+    output = {"data.txt": b"used", "scores.txt": b"7 "}
+    files = [
+        (FileEntry(name, len(data), hashlib.sha256(data).digest()), data)
+        for name, data in (output | {"main.py": CHANGE_STARTER.encode()}).items()
+    ]
+    item = await submit_contents(
+        session,
+        computers.assignment,
+        session.person.number,
+        files,
+        saved_at=await session.now_ms(),
+        replaces=None,
+        run_marks=[content_mark(name, data) for name, data in output.items()],
+    )
+    await session.wait_for_outcome(item, "")
+    editor = edit(await computers.open("1"))
+    assert await editor.data() == output
+    assert await editor.tested_data() == {"data.txt": b"1 2 3"}
+
+
+@async_test
+async def test_tests_get_neither_version_of_output_from_two_computers(computers: Computers) -> None:
+    workspaces = [await computers.open(name) for name in ("1", "2")]
+    await save(
+        workspaces[0], {"main.py": "import random\nopen('scores.txt', 'w').write(str(random.random()))"}
+    )
+    await workspaces[1].open()
+    for workspace in workspaces:
+        await edit(workspace).run()
+        await workspace.sync(wait_s=10)
+    await workspaces[0].open()
+    assert len(workspaces[0].conflicts) == 1
+    assert await edit(workspaces[0]).tested_data() == {"data.txt": b"1 2 3"}
+
+
+@async_test
+async def test_a_partner_tests_the_teams_work_as_autograding_does(computers: Computers) -> None:
+    await computers.edit(allows_partners=True)
+    workspace = await computers.open("1")
+    await edit(workspace).run(CHANGE_STARTER)
+    await submit(workspace)
+    partner = computers.room.students[1]
+    row = (await computers.preview()).row
+    await update_team(computers.room.instructor, row, add=[partner.person.number])
+    copy = await TeamSubmission(computers.assignment, row.current_submission).load(partner)
+    assert await HeadlessEditor(copy.project).tested_data() == {"data.txt": b"1 2 3"}
+
+
+@async_test
+async def test_a_half_updated_school_is_told_that_output_is_not_kept(computers: Computers) -> None:
+    workspace = await computers.open("1")
+    editor = edit(workspace)
+    session = workspace.session
+    with patch.object(session, "rules_version", 3), patch.object(session, "refresh_settings"):
+        await editor.run(CHANGE_STARTER)
+        assert editor.message.startswith("The change to data.txt, scores.txt was not kept. This option")
+        assert await editor.data() == {"data.txt": b"1 2 3"}
+        await editor.type("mine.txt", "a")
+        await editor.run("open('mine.txt', 'a').write('b')")
+        assert editor.message == "Saved mine.txt."
+        await submit(workspace)
+    assert contents(await computers.open("2"))["mine.txt"] == "ab"
 
 
 @async_test
@@ -108,16 +219,24 @@ async def test_collected_work_is_autograded_afresh_and_a_run_is_no_new_work(comp
 
 
 @async_test
-async def test_a_run_after_the_due_date_does_not_make_saved_work_late(computers: Computers) -> None:
+async def test_a_run_after_the_due_date_neither_makes_saved_work_late_nor_adds_to_it(
+    computers: Computers,
+) -> None:
+    """Otherwise a program that writes its input to a file would hand in an essay on time."""
     workspace = await computers.open("1")
-    await save(workspace, {"main.py": APPEND}, checkpoint=True)
+    await save(workspace, {"main.py": CHANGE_STARTER}, checkpoint=True)
     # A later clock also dates the autosaves later, so only the checkpoint is in time.
     with patch.object(computers.room.instructor, "now_ms", return_value=workspace.row.content.due + DAY_MS):
         await edit(workspace).run()
         await workspace.sync(wait_s=10)
         work = await computers.preview()
     assert "scores.txt" in [file.entry.name for file in work.files]
-    assert work.note == ""
+    staff = computers.room.instructor
+    await staff.wait_for_outcome(await collect_work(staff, work), "")
+    stored = await open_submission(staff, version=(await computers.preview()).row.current_version)
+    assert [file.name for file in stored.files] == ["main.py"]
+    assert work.note == "Files that Run wrote after the due date are not collected"
+    assert await passes_autograding(computers)
 
 
 @async_test

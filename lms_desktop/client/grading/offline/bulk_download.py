@@ -12,14 +12,16 @@ folder.
 """
 
 import asyncio
+import contextlib
 import csv
+import hashlib
 import unicodedata
 from collections import Counter
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
-from lms_desktop.client.concurrency import run_concurrently
+from lms_desktop.client.concurrency import finish_in_thread, run_concurrently
 from lms_desktop.client.errors import CannotDecryptError, FileWriteError, NodeRequestError
 from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.blobs import FileEntry
@@ -30,7 +32,7 @@ from lms_desktop.client.files.csv_export import (
     parse_exported_csv,
     save_csv,
 )
-from lms_desktop.client.files.download import file_write_error, safe_relative_paths, save_file
+from lms_desktop.client.files.download import file_write_error, safe_relative_paths, save_bytes, save_file
 from lms_desktop.client.files.file_names import fold_name, portable_name
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.grading_list import (
@@ -41,13 +43,17 @@ from lms_desktop.client.grading.grading_list import (
 )
 from lms_desktop.client.grading.offline.grade_csv import describe_delivery
 from lms_desktop.client.people.names import surname_first
+from lms_desktop.client.programming.tested_files import read_originals
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
+from lms_desktop.client.submissions.run_marks import run_mark
 from lms_desktop.documents.pdf_check import check_header_and_trailer
 from lms_desktop.i18n import _
+from lms_desktop.sandbox.folders import ProgramFilesError
+from lms_desktop.sandbox.run_output import RUN_OUTPUT_FILE, Originals, encode_run_output, read_run_output
 from lms_desktop.school.people.people import list_accounts
 from lms_desktop.school.submissions.submissions import SubmissionRow
-from lms_desktop.system.filesystem import file_sha256
+from lms_desktop.system.filesystem import file_sha256, remove
 
 MAX_CONCURRENT_DOWNLOADS = 6
 INDEX_FILE = "index.csv"
@@ -86,6 +92,7 @@ class SavedSubmission:
         renamed: The names of the files that were saved under another name, because theirs is not safe.
         paths: Every file's, relative to `folder`.
         modified: The paths of the files that were kept although they differ from what was submitted.
+        run_output: The names of the files that the editor's Run wrote or deleted, and that tests do not get.
     """
 
     student: GradingRow
@@ -94,6 +101,7 @@ class SavedSubmission:
     renamed: tuple[str, ...]
     paths: tuple[str, ...]
     modified: tuple[str, ...]
+    run_output: tuple[str, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,12 +127,14 @@ class DownloadResult:
 
 @dataclass(frozen=True, slots=True)
 class _DownloadJob:
-    """One student's submission, with the paths of its files relative to `folder`."""
+    """The `files` to save for one student, with their `paths` relative to `folder`."""
 
     student: GradingRow
     submission: DecryptedSubmission
     folder: Path
+    files: tuple[FileEntry, ...]
     paths: tuple[str, ...]
+    originals: Originals
 
 
 async def download_submissions(
@@ -132,11 +142,15 @@ async def download_submissions(
     *,
     assignment: int,
     folder: Path,
+    is_for_grader: bool = False,
     on_progress: Callable[[DownloadProgress], None] | None = None,
 ) -> DownloadResult:
     """Download each student's current submission into a subfolder of `folder`.
 
     Cancellation leaves no partial files.
+
+    Args:
+        is_for_grader: Save the files that tests start with, which lack what the editor's Run wrote.
 
     Raises:
         FileWriteError: The disk is full, or a destination folder is a link.
@@ -146,7 +160,13 @@ async def download_submissions(
     grading_list = await load_grading_list(session, assignment=assignment)
     target = await asyncio.to_thread(_assignment_folder, folder, grading_list)
     jobs, failed = await _plan_downloads(session, grading_list, target)
+    written_lists = [target / INDEX_FILE]
     written: list[Path] = []
+    if is_for_grader:
+        jobs = [await finish_in_thread(_without_output, job) for job in jobs]
+    elif any(job.originals for job in jobs):
+        await finish_in_thread(_list_run_output, target, jobs)
+        written_lists.append(target / RUN_OUTPUT_FILE)
     modified: dict[int, list[str]] = {}  # paths by student
     skipped = 0
     done = len(failed)
@@ -169,7 +189,7 @@ async def download_submissions(
         rows = await asyncio.to_thread(_index_rows, grading_list, jobs, failed, session.zone)
         await save_csv(target / INDEX_FILE, _HEADINGS, rows)
     finally:  # The folder may also hold the user's annotated files, which must not be offered for deletion.
-        await remember_export(session, *written, target / INDEX_FILE, folder=target)
+        await remember_export(session, *written, *written_lists, folder=target)
     missing = sum(
         student.current_submission is None and student.expects_work for student in grading_list.rows
     )
@@ -184,11 +204,17 @@ async def download_submissions(
 def _describe_saved(job: _DownloadJob, modified: list[str]) -> SavedSubmission:
     renamed = tuple(
         file.name
-        for file, path in zip(job.submission.files, job.paths, strict=True)
+        for file, path in zip(job.files, job.paths, strict=True)
         if unicodedata.normalize("NFC", file.name) != unicodedata.normalize("NFC", path)
     )
     return SavedSubmission(
-        job.student, job.submission.version, job.folder, renamed, job.paths, tuple(modified)
+        job.student,
+        job.submission.version,
+        job.folder,
+        renamed,
+        job.paths,
+        tuple(modified),
+        tuple(job.originals),
     )
 
 
@@ -270,6 +296,8 @@ async def _plan_downloads(
         version = student.version_to_grade or student.current_version
         try:
             submission = await open_submission(session, version=version)
+            marks = {file.name: run_mark(file.name, file.sha256) for file in submission.files}
+            originals = await read_originals(session, version.assignment, marks, submission.run_marks)
         except (CannotDecryptError, NodeRequestError) as error:
             failed[student.student] = str(error)
             continue
@@ -279,17 +307,42 @@ async def _plan_downloads(
             surname=surnames.get(student.student, ""),
             shares_username=username_counts[student.username] > 1,
         )
-        jobs.append(
-            _DownloadJob(
-                student,
-                submission,
-                target / name,
-                tuple(await asyncio.to_thread(safe_relative_paths, submission.files)),
-            )
-        )
+        paths = tuple(await asyncio.to_thread(safe_relative_paths, submission.files))
+        jobs.append(_DownloadJob(student, submission, target / name, submission.files, paths, originals))
     names = {fold_name(job.folder.name) for job in jobs}
     assert len(names) == len(jobs), "folder names must be unique"
     return jobs, failed
+
+
+def _list_run_output(target: Path, jobs: list[_DownloadJob]) -> None:
+    """Tell `lms-desktop autograde` which files Run wrote, also in the folders of earlier downloads."""
+    by_folder: dict[str, Originals] = {}
+    with contextlib.suppress(ProgramFilesError):
+        by_folder = read_run_output(target)
+    by_folder |= {job.folder.name: job.originals for job in jobs if job.originals}
+    save_bytes(target, RUN_OUTPUT_FILE, encode_run_output(by_folder))
+
+
+def _without_output(job: _DownloadJob) -> _DownloadJob:
+    """Return the job for the files that tests start with, and delete an earlier download's other files."""
+    if not job.originals:
+        return job
+    for file, relative_path in zip(job.files, job.paths, strict=True):
+        path = job.folder / relative_path
+        is_inside = file.name in job.originals and path.resolve().is_relative_to(job.folder.parent.resolve())
+        if is_inside and _is_downloaded(path, file):
+            try:
+                remove(path)
+            except OSError as error:
+                raise file_write_error(path, error) from error
+    own = (file for file in job.files if file.name not in job.originals)
+    restored = (
+        FileEntry(name, len(data), hashlib.sha256(data).digest())
+        for name, data in job.originals.items()
+        if data is not None
+    )
+    files = (*own, *restored)
+    return replace(job, files=files, paths=tuple(safe_relative_paths(files)))
 
 
 async def _download_files(job: _DownloadJob, on_written: Callable[[Path], None]) -> tuple[int, list[str]]:
@@ -297,7 +350,7 @@ async def _download_files(job: _DownloadJob, on_written: Callable[[Path], None])
     skipped = 0
     modified = []
     resumed = await asyncio.to_thread(job.folder.exists)
-    for file, relative_path in zip(job.submission.files, job.paths, strict=True):
+    for file, relative_path in zip(job.files, job.paths, strict=True):
         path = job.folder / relative_path
         if resumed and await asyncio.to_thread(_is_downloaded, path, file):
             skipped += 1
@@ -305,9 +358,17 @@ async def _download_files(job: _DownloadJob, on_written: Callable[[Path], None])
             skipped += 1
             modified.append(relative_path)
         else:
-            await save_file(job.submission, file, job.folder.parent, f"{job.folder.name}/{relative_path}")
+            await _save(job, file, f"{job.folder.name}/{relative_path}")
             on_written(path)
     return skipped, modified
+
+
+async def _save(job: _DownloadJob, file: FileEntry, relative_path: str) -> None:
+    original = job.originals.get(file.name)
+    if original is None or file in job.submission.files:
+        await save_file(job.submission, file, job.folder.parent, relative_path)
+    else:
+        await finish_in_thread(save_bytes, job.folder.parent, relative_path, original)
 
 
 def _is_downloaded(path: Path, file: FileEntry) -> bool:
@@ -362,6 +423,6 @@ def _index_rows(
                 job.submission.note,
                 assignment,
             )
-            for file, relative_path in zip(job.submission.files, job.paths, strict=True)
+            for file, relative_path in zip(job.files, job.paths, strict=True)
         ]
     return lines

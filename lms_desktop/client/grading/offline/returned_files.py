@@ -44,6 +44,7 @@ from lms_desktop.client.keys.encryption import GRADE_FILE, FeedbackFiles, GradeC
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import temp_files
 from lms_desktop.i18n import _
+from lms_desktop.sandbox.run_output import RUN_OUTPUT_FILE
 from lms_desktop.school.grading.grades import GradeFile
 from lms_desktop.system.filesystem import file_sha256, remove, remove_folder
 from lms_desktop.trust.item_encryption import FileKey, generate_item_key
@@ -208,7 +209,7 @@ async def preview_returns(
                 match.name in submitted.get(row.student, ()) for row in match.students
             ):  # left behind when the grader ran the project
                 lines.append(ReturnLine(entry.name, entry.size, ReturnState.GENERATED, _(kind.value)))
-            elif match.students or PurePosixPath(entry.name).name != INDEX_FILE:
+            elif match.students or PurePosixPath(entry.name).name not in (INDEX_FILE, RUN_OUTPUT_FILE):
                 lines.append(await _inspect_file(source, entry, match, folder / str(number), hashes))
             if on_progress is not None:
                 on_progress(number + 1, len(entries))
