@@ -13,9 +13,9 @@ from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.programming.running import ProgramRunner, read_stored_program
 from lms_desktop.client.programming.suites import CRITERION_IDS, find_stored_tests
-from lms_desktop.client.programming.tested_files import read_tested_files
 from lms_desktop.client.records import load_record
 from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.tested_files import read_tested_files
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.sandbox.autograder import CaseResult, CaseStatus, score, score_range
 from lms_desktop.school.programming.code_tests import StaffCodeTests

@@ -21,10 +21,10 @@ from lms_desktop.client.grading.rubrics.rubrics import are_names_hidden, list_na
 from lms_desktop.client.programming.projects import TemporaryCopy
 from lms_desktop.client.programming.running import check_program, choose_first_file, read_stored_program
 from lms_desktop.client.programming.suites import load_suite
-from lms_desktop.client.programming.tested_files import read_tested_files
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.client.submissions.team_work import load_team_version
+from lms_desktop.client.submissions.tested_files import read_tested_files
 from lms_desktop.client.workspaces import storage
 from lms_desktop.client.workspaces.collecting import preview_collection, read_collectable
 from lms_desktop.client.workspaces.state import starter_state

@@ -11,9 +11,9 @@ from typing import Final
 from lms_desktop.client.errors import ClientError, FileWriteError, InvalidInputError
 from lms_desktop.client.files.file_names import fold_name
 from lms_desktop.client.programming.run_plan import FileWrite, ProjectSnapshot, RunPlan
-from lms_desktop.client.programming.tested_files import read_tested_files, without_output
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.run_marks import LocalRunMarks, content_mark, without_names
+from lms_desktop.client.submissions.tested_files import read_tested_files, without_output
 from lms_desktop.client.workspaces import import_export
 from lms_desktop.client.workspaces.buffers import check_file_name, read_editable
 from lms_desktop.client.workspaces.source_text import SourceText

@@ -1,9 +1,6 @@
 """Reads and writes the files of workspaces in the blob store, and their checkpoints in the log."""
 
-import asyncio
 import contextlib
-import hashlib
-import zlib
 from collections.abc import Iterable, Sequence
 from typing import Final
 
@@ -24,7 +21,9 @@ from lms_desktop.client.errors import (
     UpdateRequiredError,
     as_update_required,
 )
+from lms_desktop.client.files.archives import PackedFile
 from lms_desktop.client.files.blobs import StoredFiles, fetch_blob, hash_mismatch_error
+from lms_desktop.client.files.packed_files import read_packed
 from lms_desktop.client.records import decrypt_records, read_blob, save_record, upload_blob
 from lms_desktop.client.session import Session
 from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState
@@ -46,22 +45,10 @@ During this time, it can replace a checkpoint that a disaster recovery loses.
 
 async def read_file(session: Session, file: WorkspaceFile) -> bytes:
     """Return a file's verified content. Raises one of `UNAVAILABLE`."""
-    data = b""
-    if file.manifest is not None and file.entry.size:
+    stored = None
+    if file.manifest is not None:
         stored = StoredFiles(session.link, file.manifest, blob_file_key(file.key) if file.key else None, ())
-        # Staff read sizes that a student declared. Deflate never doubles a file.
-        size = min(file.deflated_size, 2 * file.entry.size + 1024) or file.entry.size
-        data = b"".join([block async for block in stored.read_range(file.offset, size)])
-        if file.deflated_size:
-            inflater = zlib.decompressobj(-zlib.MAX_WBITS)
-            try:
-                data = await asyncio.to_thread(inflater.decompress, data, file.entry.size)
-            except zlib.error as error:
-                raise hash_mismatch_error() from error
-    digest = (await asyncio.to_thread(hashlib.sha256, data)).digest()
-    if (digest, len(data)) != (file.entry.sha256, file.entry.size):
-        raise hash_mismatch_error()
-    return data
+    return await read_packed(stored, PackedFile(file.entry, file.offset, file.deflated_size))
 
 
 async def fetch_files(session: Session, state: WorkspaceState) -> None:

@@ -43,10 +43,10 @@ from lms_desktop.client.grading.grading_list import (
 )
 from lms_desktop.client.grading.offline.grade_csv import describe_delivery
 from lms_desktop.client.people.names import surname_first
-from lms_desktop.client.programming.tested_files import read_originals
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.client.submissions.run_marks import run_mark
+from lms_desktop.client.submissions.tested_files import read_originals
 from lms_desktop.documents.pdf_check import check_header_and_trailer
 from lms_desktop.i18n import _
 from lms_desktop.sandbox.folders import ProgramFilesError

@@ -5,10 +5,10 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.file_requirements import is_required
 from lms_desktop.client.courses.starter_files import load_starter_files
+from lms_desktop.client.courses.versions import get_stored_files
+from lms_desktop.client.files.packed_files import read_packed
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.run_marks import content_mark, run_mark
-from lms_desktop.client.workspaces.state import starter_state
-from lms_desktop.client.workspaces.storage import read_file
 from lms_desktop.sandbox.process import ProgramFiles
 from lms_desktop.sandbox.run_output import Originals, with_originals
 from lms_desktop.school.courses.assignments import RequiredFile
@@ -39,9 +39,10 @@ async def read_originals(
         return {}
     content = (await get_assignment(session, assignment)).content
     packed = (await load_starter_files(session, content)).files.values()
-    starter = starter_state(content, packed, 0).by_name
+    starter = {file.entry.name: file for file in packed}
+    stored = get_stored_files(session, content)
     return {
-        name: await read_file(session, starter[name]) if name in starter else None
+        name: await read_packed(stored, starter[name]) if name in starter else None
         for name in _find_output(files, set(marks), starter, content.required_files)
     }
 
