@@ -4,7 +4,6 @@ What they mean is up to `web.practice`, which a device downloads when it first n
 """
 
 import asyncio
-import contextlib
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
 
@@ -40,11 +39,12 @@ class PracticeFolder:
         self._prefix = f"{owner}practice/"
         self._require_access = require_access
         self._held: dict[str, bytes | None] = {}
+        self._was_refused = False
 
     @property
     def is_full(self) -> bool:
-        """Whether some changes would be lost if the page were closed."""
-        return any(self._held.values())
+        """Whether the device has refused changes, which would be lost if the page were closed."""
+        return self._was_refused and any(self._held.values())
 
     async def read(self, key: str) -> bytes | None:
         stored = await self._storage.read(self._prefix + key)
@@ -60,8 +60,12 @@ class PracticeFolder:
         await self._require_access()
         self._held.update(changes)
         writing = dict(self._held)
-        with contextlib.suppress(FileWriteError):  # The screen says so, and results are sent at once.
+        try:
             await self._storage.write({self._prefix + key: value for key, value in writing.items()})
-            for key, value in writing.items():
-                if key in self._held and self._held[key] is value:
-                    del self._held[key]
+        except FileWriteError:  # The screen says so, and results are sent at once.
+            self._was_refused = True
+            return
+        self._was_refused = False
+        for key, value in writing.items():
+            if key in self._held and self._held[key] is value:
+                del self._held[key]

@@ -23,7 +23,7 @@
     OWNER/marks/NAME             the IDs of the changes that the student has read (`read_marks`)
     OWNER/practice/round/ROUTE   her place in a round of practice (`practice.device_round`)
     OWNER/practice/unsent/..     its results, until they have committed (`practice.unsent`)
-    OWNER/practice/clock         how far the school's clock is ahead, in ms
+    OWNER/practice/clock         the school's clock, as last seen (`practice.loader`)
     OWNER/recipients             the public keys to which all this is encrypted when the pairing ends
     OWNER/locked/KEY             OWNER/KEY after that (`locked_work`)
 

@@ -2,7 +2,7 @@
 
 import asyncio
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from unittest.mock import patch
 
@@ -17,6 +17,7 @@ from lms_desktop.assessment.types.matching import Matching, MatchingPair
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.client.courses import course
+from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.errors import ClientError, InvalidInputError, NodeUnreachableError
 from lms_desktop.client.home_access.devices import load_devices, revoke_device
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
@@ -25,11 +26,12 @@ from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_question
 from lms_desktop.client.tutor.practice_results import load_histories
 from lms_desktop.client.tutor.reviews import describe_skill, load_own_skills
 from lms_desktop.school.courses.courses import Course
-from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.deadlines import DAY, MINUTE
 from lms_desktop.school.quizzes.practice_results import PracticeResults
 from lms_desktop.school.records import list_records
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import Element, call, h
+from lms_desktop.web.practice_folder import PracticeFolder
 from lms_desktop.web.screens.practice_question import QuestionInputs, read_form
 from tests.e2e.lab import Classroom
 from tests.support.async_tests import async_test
@@ -40,7 +42,7 @@ from tests.support.quizzes.exams import open_exam
 from tests.support.quizzes.practice import correct_question, practise, publish_practice, skill_question
 from tests.support.quizzes.quiz_items import GUIDED, HINT_IMAGE, ITEMS
 from tests.web.elements import find
-from tests.web.phone import Phone, paired_phone
+from tests.web.phone import MemoryStorage, Phone, paired_phone
 from tests.web.tab import Tab, go_offline
 
 HALF = skill_question("Half of 4?", "Fractions")
@@ -232,6 +234,26 @@ async def test_the_earlier_of_two_devices_gives_the_first_try_despite_a_wrong_cl
     assert not history.first_tries(quiz)[0].is_correct
 
 
+@pytest.mark.parametrize("days", [-3, -30_000])
+@async_test
+async def test_a_clock_that_is_reset_offline_does_not_backdate_her_tries(
+    classroom: Classroom, days: int
+) -> None:
+    _quiz, route = await publish(classroom, HALF)
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        tab = Tab(app)
+        opened = await phone.student.now_ms()
+        await tab.open(route)
+        await go_offline(phone, app)
+        with device_clock_moved(days):
+            await answer(tab, RIGHT)
+        await go_online(phone, app)
+        await leave(app)
+        assert not has_unsent(phone)
+    (history,) = (await load_histories(classroom.instructor, classroom.course)).values()
+    assert history.results[0].time > opened - MINUTE
+
+
 @async_test
 async def test_due_reviews_are_those_of_the_app_and_download_a_quiz_once(classroom: Classroom) -> None:
     await publish(classroom, HALF, SQUARE)
@@ -303,6 +325,24 @@ async def test_hidden_questions_leave_the_round_and_the_phone_but_her_results_ar
         assert "Continue practising" not in await tab.open("")
         with pytest.raises(InvalidInputError):
             await tab.open(route)
+
+
+@async_test
+async def test_a_quiz_that_is_shown_again_goes_on_from_her_place(classroom: Classroom) -> None:
+    staff = classroom.instructor
+    quiz, route = await publish(classroom, HALF, ITEMS["essay"])
+    await assign_to(staff, assignment=quiz, students=[classroom.students[0].person.number])
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        tab = Tab(app)
+        await tab.open(route)
+        await answer(tab, RIGHT)
+        await tab.run(tab.find("input"), text="The axis is")
+        await archive_assignment(staff, assignment=quiz)
+        await tab.open("")
+        assert not is_stored(phone, HALF.text)
+        await archive_assignment(staff, assignment=quiz, archived=False)
+        assert "seasons" in await tab.open(route)
+        assert find(tab.root, "textarea")[0].attrs["value"] == "The axis is"
 
 
 @async_test
@@ -409,6 +449,24 @@ async def test_a_full_phone_says_so_and_sends_each_result_at_once(classroom: Cla
         await tab.press("Skip")
         assert has_unsent(phone)
         assert "cannot store your results" not in tab.root.text
+
+
+@async_test
+async def test_a_write_that_is_slow_or_cancelled_does_not_make_the_phone_seem_full() -> None:
+    is_writing = asyncio.Event()
+
+    class SlowStorage(MemoryStorage):
+        async def write(self, changes: Mapping[str, bytes | None]) -> None:
+            is_writing.set()
+            await asyncio.Event().wait()
+
+    folder = PracticeFolder(SlowStorage(), "owner/", lambda: asyncio.sleep(0))
+    writing = asyncio.create_task(folder.write({"name": b"value"}))
+    await is_writing.wait()
+    assert not folder.is_full
+    writing.cancel()
+    await asyncio.wait([writing])
+    assert not folder.is_full
 
 
 @async_test

@@ -10,15 +10,25 @@ from lms_desktop.client.quizzes.publishing import find_practice_key
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.practice_quizzes import PracticeLoader
 from lms_desktop.client.tutor.practice_results import PracticeHistory, load_histories
+from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.quizzes.practice_results import list_practised_courses
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.web.app import App
 from lms_desktop.web.practice.copies import HistoryCopy, PracticeCopies, QuizKeyCopy
 from lms_desktop.web.practice.unsent import list_unsent_results
 from lms_desktop.web.practice_folder import PracticeFolder
+from lms_desktop.wire import Record, WireError, decode, encode
 
 _CLOCK: Final = "clock"
 _CLOCK_TOLERANCE_MS: Final = 1_000
+_CLOCK_MAX_AGE_MS: Final = 10 * MINUTE
+
+
+class _SchoolClock(Record):
+    """How far the school's clock was ahead of the device's at `time`, which is the school's Unix ms."""
+
+    ahead_ms: int = 0
+    time: int = 0
 
 
 class DeviceLoader(PracticeLoader):
@@ -82,14 +92,27 @@ class DeviceLoader(PracticeLoader):
 
     async def _note_clock(self) -> None:
         """Store how far the school's clock is ahead, because the order of tries decides which is first."""
-        ahead_ms = await self.session.now_ms() - _device_ms()
-        if abs(ahead_ms - int(await self._folder.read(_CLOCK) or 0)) > _CLOCK_TOLERANCE_MS:
-            await self._folder.write({_CLOCK: b"%d" % ahead_ms})
+        now = await self.session.now_ms()
+        ahead_ms = now - _device_ms()
+        noted = await _load_clock(self._folder)
+        if abs(ahead_ms - noted.ahead_ms) > _CLOCK_TOLERANCE_MS or now - noted.time > _CLOCK_MAX_AGE_MS:
+            await self._folder.write({_CLOCK: encode(_SchoolClock(ahead_ms, now))})
 
 
 async def estimate_now_ms(folder: PracticeFolder) -> int:
-    """Return the school's Unix time, also offline and after a reload."""
-    return _device_ms() + int(await folder.read(_CLOCK) or 0)
+    """Return the school's Unix time, also offline and after a reload.
+
+    A flat battery can set a phone's clock back by years, so the time is never before the one last noted.
+    """
+    noted = await _load_clock(folder)
+    return max(_device_ms() + noted.ahead_ms, noted.time)
+
+
+async def _load_clock(folder: PracticeFolder) -> _SchoolClock:
+    try:
+        return decode(_SchoolClock, await folder.read(_CLOCK) or b"")
+    except WireError:  # None has been noted yet.
+        return _SchoolClock()
 
 
 def _device_ms() -> int:

@@ -81,7 +81,13 @@ async def show_review(app: App, course: int, skill: int) -> Element:
 async def _resumes(app: App, rounds: DeviceRounds, route: str) -> bool:
     """Return whether there is a round to show. A finished one is shown only until she leaves its screen."""
     stored = await rounds.find_stored(route)
-    return stored is not None and (app.route == route or bool(await rounds.count_remaining(stored)))
+    if stored is None:
+        return False
+    if app.route == route:
+        return True
+    if stored.queue and not await rounds.count_remaining(stored):
+        await rounds.follow_school(route)  # Its quiz was hidden when the device last asked, but may be back.
+    return bool(await rounds.count_remaining(stored))
 
 
 def _screen(practice: DeviceRound, route: str) -> Element:
