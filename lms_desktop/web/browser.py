@@ -145,7 +145,7 @@ class BrowserLibraries:
                 log.warning("%s could not be fetched: %s", name, error)
                 raise NodeUnreachableError(
                     _("A part of this page could not be downloaded."),
-                    hint=_("Open the file when you have a connection."),
+                    hint=_("Reload the page when you have a connection."),
                 ) from error
             sys.path_importer_cache.clear()  # invalidate_caches() needs modules that the site leaves out.
 

@@ -92,9 +92,12 @@ async function saveSnapshot(key, snapshot) {
   await (await caches.open(SNAPSHOTS)).put(key, new Response(snapshot));
 }
 
-function connect(pyodide) {
+function connect(pyodide, version) {
   globalThis.installLibrary = async (name) => {
-    install(pyodide.FS, (await loadBundle(`optional/${name}`)).files);
+    const bundle = await loadBundle(`optional/${name}`);
+    // The site can be updated while the page is open, and the modules of two releases do not fit together.
+    if (bundle.version !== version) throw new Error(`${name} belongs to another release`);
+    install(pyodide.FS, bundle.files);
     postMessage({ event: "library", detail: name });
   };
   return pyodide.pyimport("lms_desktop.web.browser").PageBridge();
@@ -107,11 +110,11 @@ async function start() {
   const key = `snapshot-${library.version}-${pack.language}`;
   try {
     const cached = await caches.match(key, { cacheName: SNAPSHOTS });
-    if (cached) return connect(await startPython(files, { _loadSnapshot: await cached.arrayBuffer() }));
+    if (cached) return connect(await startPython(files, { _loadSnapshot: await cached.arrayBuffer() }), library.version);
   } catch (error) {
     console.warn("Replacing the snapshot.", error);
   }
-  return connect(await startFromScratch(files, key, pack.language));
+  return connect(await startFromScratch(files, key, pack.language), library.version);
 }
 
 const bridge = start();

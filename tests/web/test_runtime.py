@@ -1,6 +1,7 @@
 """The worker, its storage and the service worker, in Chromium."""
 
 import asyncio
+import json
 import shutil
 import sys
 from pathlib import Path
@@ -15,13 +16,14 @@ from lms_desktop.gateway.site import export_site
 from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.school.home_access.settings import AccessSettings
 from lms_desktop.school.submissions.submissions import list_submission_versions
+from lms_desktop.web.screens.practice import LIBRARY
 from tests.e2e.lab import Classroom, new_assignment
 from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.async_tests import async_test
 from tests.support.grades.gradebook import edit
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
-from tests.web.chromium import open_phone, wait_for_status, wait_until_cached
+from tests.web.chromium import has_library, open_phone, wait_for_status, wait_until_cached
 from tests.web.static_host import static_host
 
 
@@ -174,3 +176,41 @@ async def test_a_separate_host_serves_the_page_and_only_whole_updates_apply(
         tab = await phone.new_page()
         await tab.goto((await offer_pairing(classroom.students[0], label="Phone")).url)
         await wait_for_status(tab, "online")
+
+
+async def open_practice(page: Page) -> str:
+    """Ask for a screen of practice, and return why it cannot be shown."""
+    script = """async () => {
+        const { call } = await import("./runtime.js");
+        return call("practice.show_course", { course: 1 }).catch((error) => `${error.message} ${error.hint}`);
+    }"""
+    return str(await page.evaluate(script))
+
+
+@pytest.mark.slow
+@async_test
+async def test_an_optional_library_is_of_the_pages_release_and_is_kept_through_an_update(
+    site: Path, tmp_path: Path
+) -> None:
+    folder = Path(shutil.copytree(site, tmp_path / "site"))
+    index = folder / f"optional/{LIBRARY}.json"
+    current = index.read_bytes()
+    async with open_phone(tmp_path / "profile") as phone:
+        page = await phone.new_page()
+        async with static_host(folder) as host:
+            await page.goto(host)
+            await wait_for_status(page, "unpaired")
+            await page.wait_for_function("() => navigator.serviceWorker.controller")
+            index.write_text(json.dumps(json.loads(current) | {"version": "next"}), "utf-8")
+            assert "could not be downloaded. Reload" in await open_practice(page)
+            index.write_bytes(current)
+            assert "not paired" in await open_practice(page)
+            await eventually(lambda: has_library(page, LIBRARY))
+
+            await page.evaluate("void (window.firstRelease = navigator.serviceWorker.controller)")
+            worker = folder / "service-worker.js"
+            worker.write_bytes(worker.read_bytes().replace(b'"version": "', b'"version": "next '))
+            await eventually(lambda: install_update(page))
+        await page.reload()
+        await wait_for_status(page, "unpaired")
+        assert "not paired" in await open_practice(page)
