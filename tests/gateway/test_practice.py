@@ -3,6 +3,7 @@
 import contextlib
 from typing import Any
 
+import pytest
 from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizSettings
@@ -10,24 +11,26 @@ from lms_desktop.client.courses import course, drafts
 from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.courses.overrides import load_overrides
-from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.errors import CommandRejectedError, NodeRequestError, NodeUnreachableError
 from lms_desktop.client.files.blobs import get_manifest
 from lms_desktop.client.quizzes.publishing import find_practice_key, load_quiz, load_staff_questions
-from lms_desktop.client.records import load_record, save_record
+from lms_desktop.client.records import load_record, prepare_save, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.practice_results import load_histories
 from lms_desktop.protocol.gateway import Refusal
 from lms_desktop.protocol.local import FetchChunk, FetchManifest
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.quizzes.practice_results import PracticeResults, list_practised_courses
 from lms_desktop.school.quizzes.quiz_records import PracticeKey, QuizAnswerKey
 from lms_desktop.school.quizzes.quizzes import get_quiz, list_practice_quizzes
-from lms_desktop.school.records import list_records
+from lms_desktop.school.records import RecordAddress, list_records
 from tests.e2e.lab import Classroom
 from tests.gateway.support import open_home, refusal_of
 from tests.support.async_tests import async_test
 from tests.support.courses.course_items import archive_assignment
+from tests.support.polling import eventually
 from tests.support.quizzes.exams import open_exam
 from tests.support.quizzes.practice import correct_question, practise, publish_practice, skill_question
 from tests.support.quizzes.quiz_items import sample_quiz
@@ -182,3 +185,39 @@ async def test_a_phone_reads_and_writes_only_her_own_results(classroom: Classroo
             phone.query(list_records, PracticeResults.TYPE, 0, classroom.course),
         ):
             assert await refusal_of(refused) == Refusal.NOT_ALLOWED
+
+
+@async_test
+async def test_a_phone_cannot_add_to_a_classmates_results(classroom: Classroom) -> None:
+    student, classmate = classroom.students
+    address = RecordAddress(classroom.course, 0, classmate.person.number, 1)
+    # Encrypting it needs only public keys, which she could note at school.
+    build = await prepare_save(classmate, PracticeResults(()), address, None, release=False)
+    async with open_home(classroom) as home:
+        phone = await home.pair(student)
+        with pytest.raises(CommandRejectedError) as rejection:
+            await phone.send(build, label="Forged")
+    assert rejection.value.code == Outcome.NOT_OWNER
+    assert await load_histories(classroom.instructor, classroom.course) == {}
+
+
+@async_test
+async def test_no_part_of_open_practice_reaches_a_phone_during_her_exam(classroom: Classroom) -> None:
+    student, classmate = classroom.students
+    probe = await publish_corrected(classroom)
+    async with open_home(classroom) as home:
+        phone = await home.pair(student)
+        other_phone = await home.pair(classmate)
+        assert await probe.reached_by(phone) == EVERYTHING
+        await open_exam(classroom.instructor, classroom.course, [student])
+
+        async def is_refused() -> bool:
+            with contextlib.suppress(NodeUnreachableError):  # The gateway has just ended the connection.
+                return (
+                    await refusal_of(phone.query(list_practice_quizzes, classroom.course, 0)) == Refusal.EXAM
+                )
+            return False
+
+        await eventually(is_refused)
+        assert await refusal_of(phone.link.call(FetchChunk(probe.chunks["corrected"]))) == Refusal.EXAM
+        assert await probe.reached_by(other_phone) == EVERYTHING

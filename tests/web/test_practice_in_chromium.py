@@ -75,8 +75,10 @@ async def answer_online(page: Page) -> None:
     await see(page, "You missed this one earlier.")
     await page.get_by_role("radio", name="False").tap()
     await check(page, "Correct: 2 / 2")
-    for animal in ("owl", "bat", "owl"):
-        await page.get_by_role("checkbox", name=animal).tap()
+    for animal, is_ticked in (("owl", True), ("bat", True), ("owl", False)):
+        box = page.get_by_role("checkbox", name=animal)
+        await box.tap()
+        await expect(box).to_be_checked(checked=is_ticked)  # The click can come after `tap` has returned.
     await wait_until_stored(page)
 
 
