@@ -521,6 +521,6 @@ async def test_practice_at_night_counts_on_the_phone_at_once_and_arrives_once(la
         await others[0].restart()
         await eventually(has_arrived)
         session = await app.session()
-        query = list_records, PracticeResults.TYPE, session.person.number, lab.course
-        assert len(await session.query(*query)) == 1
+        batches = await session.query(list_records, PracticeResults.TYPE, session.person.number, lab.course)
+        assert len(batches) == 1
         assert phone.sent.count("Submit") == 1
