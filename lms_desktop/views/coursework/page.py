@@ -1,7 +1,11 @@
-"""The staff page of an assignment or quiz."""
+"""The staff page of an assignment or quiz.
+
+The tabs of quizzes and discussions are imported on first use, because importing stalls the window.
+"""
 
 from collections.abc import Callable, Sequence
 from functools import partial
+from typing import TYPE_CHECKING
 
 from PySide6.QtCore import Qt, QTimer
 from PySide6.QtWidgets import QApplication, QMenu, QPushButton
@@ -34,11 +38,7 @@ from lms_desktop.views.coursework.actions import CourseworkActions
 from lms_desktop.views.coursework.assignment_editor import AssignmentEditor
 from lms_desktop.views.coursework.editor import CourseworkEditor, EditorData
 from lms_desktop.views.coursework.printing import can_print, open_print_dialog
-from lms_desktop.views.coursework.quiz_editor import QuizEditor
-from lms_desktop.views.coursework.quiz_monitor import StudentMonitor
-from lms_desktop.views.coursework.quiz_results import QuizResultTabs
 from lms_desktop.views.coursework.tabs import EDIT_TABS, CourseworkTabs, Tab
-from lms_desktop.views.discussions.panel import DiscussionTab
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
     Banner,
@@ -55,6 +55,10 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.lists import attach_lazy_menu
 from lms_desktop.views.widgets.notifications import ToastAction
+
+if TYPE_CHECKING:
+    from lms_desktop.views.coursework.quiz_results import QuizResultTabs
+    from lms_desktop.views.discussions.panel import DiscussionTab
 
 _NEW_TITLES = {
     ItemKind.ASSIGNMENT: N_("New assignment"),
@@ -307,13 +311,19 @@ class CourseworkPage(Page):
             return
         kind = work.row.content.kind
         route = Route("submission_list", work.record, work.content.title)
-        monitor = StudentMonitor(self, route, kind) if work.is_quiz and kind.has_attempts else None
+        monitor = None
+        if work.is_quiz and kind.has_attempts:
+            from lms_desktop.views.coursework.quiz_monitor import StudentMonitor
+
+            monitor = StudentMonitor(self, route, kind)
         self.submission_list = monitor or SubmissionListPage(self.context, route, kind)
         self.tabs.setTabText(Tab.SUBMISSIONS, _(work.content.kind.wording.students_tab))
         self.tabs.fill(Tab.ATTEMPTS if monitor else Tab.SUBMISSIONS, self.submission_list)
         self.submission_list.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self.submission_list.refresh()
         if work.is_quiz:
+            from lms_desktop.views.coursework.quiz_results import QuizResultTabs
+
             self.results = results = QuizResultTabs(self, work.record, kind, monitor)
             self.tabs.fill(Tab.QUESTIONS, results.published)
             self.tabs.fill(Tab.RESULTS, results.questions)
@@ -328,6 +338,8 @@ class CourseworkPage(Page):
             self.discussion.close_page()
             self.discussion = None
         if work.row is not None and work.content.kind.has_posts:
+            from lms_desktop.views.discussions.panel import DiscussionTab
+
             self.discussion = DiscussionTab(self.context, work.course, work.row.assignment, self._post_filter)
             self.discussion.refresh()
         self.tabs.fill(Tab.POSTS, self.discussion)
@@ -344,9 +356,12 @@ class CourseworkPage(Page):
         if data is not None:
             assert self._bank is not None
             arguments = self, self.tabs, data, self._place
-            self.editor = (
-                QuizEditor(*arguments, self._bank) if data.work.is_quiz else AssignmentEditor(*arguments)
-            )
+            if data.work.is_quiz:
+                from lms_desktop.views.coursework.quiz_editor import QuizEditor
+
+                self.editor = QuizEditor(*arguments, self._bank)
+            else:
+                self.editor = AssignmentEditor(*arguments)
             self.editor.edited.connect(self._mark_primary_action)
             self.editor.saved.connect(self._on_saved)
             self.editor.discarded.connect(self._on_discarded)
@@ -433,6 +448,8 @@ class CourseworkPage(Page):
         self.tasks.start(open_print_dialog(self, self.work), busy=self._print)
 
     def _open_preview(self) -> None:
+        from lms_desktop.views.coursework.quiz_editor import QuizEditor
+
         if isinstance(editor := self.editor, QuizEditor) and editor.work.row is None:
             editor.tasks.start(editor.preview(), busy=self._preview, on_error=editor.show_error)
         else:

@@ -25,7 +25,6 @@ from lms_desktop.assessment.code_tests import (
 from lms_desktop.client.errors import InvalidInputError, as_input_error
 from lms_desktop.client.grading.grade_drafts import save_rescored_drafts
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
-from lms_desktop.client.programming.copies import ModelSolution
 from lms_desktop.client.programming.running import ProgramRunner
 from lms_desktop.client.programming.suites import check_suite, load_suite, require_visible_files, save_suite
 from lms_desktop.i18n import N_, _
@@ -34,7 +33,6 @@ from lms_desktop.sandbox.autograder import describe_model_failures
 from lms_desktop.sandbox.folders import read_tests
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType
 from lms_desktop.views.programming.console import use_code_font
-from lms_desktop.views.programming.copy_page import ValidationDialog
 from lms_desktop.views.programming.suite_options import SuiteOptions, check_box
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext
@@ -413,6 +411,10 @@ class SuiteForm(QWidget):
         return suite, failures
 
     async def _validate(self) -> None:
+        # The editor is slow to import, and every assignment's form imports this module.
+        from lms_desktop.client.programming.copies import ModelSolution
+        from lms_desktop.views.programming.copy_page import ValidationDialog
+
         suite, _failures = await self._calibrate()
         if not (suite.has_tests and suite.files(CaseKind.SOLUTION)):
             raise InvalidInputError(_("Add a model solution and at least one test first."))
