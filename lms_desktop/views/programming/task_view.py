@@ -7,7 +7,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.viewer.content_label import ContentLabel
-from lms_desktop.views.widgets.common import ScrollPage, button, hbox, label, vbox
+from lms_desktop.views.widgets.common import ScrollPage, button, hbox, label, pill, restyle, vbox
 
 ASSIGNMENT_DETAILS = "details"
 """As a `Route.item`, keeps an assignment's page from going on to the editor."""
@@ -26,11 +26,14 @@ class TaskView(ScrollPage):
         attachments = button(_("View attachments"), "code.attachments", kind="link")
         details = button(_("Details and submission"), "code.details", kind="link")
         # The link comes first, where long instructions cannot push it out of view.
-        heading = vbox(title, subtitle, hbox(details, None), gap=2, margins=(0, 4, 0, 0))
+        grade = pill()
+        heading = vbox(title, subtitle, hbox(grade, None), hbox(details, None), gap=2, margins=(0, 4, 0, 0))
         super().__init__(heading, instructions, hbox(attachments, None), None, gap=12, padding=0)
         attachments.clicked.connect(self._view_attachments)
         details.clicked.connect(lambda: self._view_details(details_page))
         details.setVisible(bool(details_page))
+        grade.hide()
+        self._grade = grade
         self._context = context
         self._title = title
         self._subtitle = subtitle
@@ -50,6 +53,12 @@ class TaskView(ScrollPage):
         self._instructions.course = row.course
         self._instructions.set_text(content.text or (_(SEE_ATTACHMENTS) if attachments else ""))
         self._attachments.setVisible(not all(is_program(file.name) for file in attachments))
+
+    def show_grade(self, text: str = "", tone: str = "") -> None:
+        """Show a released grade above the link that leads to its feedback, or hide it."""
+        self._grade.setText(text)
+        restyle(self._grade, tone=tone)
+        self._grade.setVisible(bool(text))
 
     def _view_details(self, page: str) -> None:
         row = self._row

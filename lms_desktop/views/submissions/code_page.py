@@ -10,6 +10,7 @@ from lms_desktop.assessment.code_tests import is_program
 from lms_desktop.client.programming.projects import WorkspaceProject
 from lms_desktop.client.programming.running import choose_first_file
 from lms_desktop.client.programming.suites import load_suite
+from lms_desktop.client.submissions.labels import assignment_badge
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, load_assignment_details
 from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.client.workspaces.status_messages import (
@@ -51,7 +52,7 @@ class CaretPlace(NamedTuple):
 class CodePage(EditorPage):
     """Edits the workspace of the assignment `route.key`. `route.item` may be a `CaretPlace`."""
 
-    reload_on = Changes.ASSIGNMENTS | Changes.SUBMISSIONS
+    reload_on = Changes.ASSIGNMENTS | Changes.SUBMISSIONS | Changes.GRADES
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
@@ -139,6 +140,7 @@ class CodePage(EditorPage):
         self.retitled.emit(deadline.status.course_title)
         due = _("Due {due_text}.").format(due_text=deadline.due_text)
         self._task.show_assignment(details.row, due if deadline.has_due_date else _("No due date"))
+        self._task.show_grade(*(assignment_badge(details) if details.grade else ()))
         has_tests = self.results.suite.has_tests
         self._privacy.setText(describe_staff_view(has_files=True, has_tests=has_tests))
         self.test_button.setVisible(has_tests)

@@ -97,6 +97,9 @@ async def teach(school: DemoSchool) -> None:
     await omar.settle()
     await omar.click("grading.release")
     await omar.click("release.ok")
+    await mia.wait_for_text("Graded")
+    await mia.activate()
+    await mia.click("code.details")
     await mia.wait_for_text("10 of 10")
     print("collected, autograded and released", flush=True)
     for driver in (mia, omar):
