@@ -227,7 +227,9 @@ class ProjectorWindow(QWidget):
         self.setScreen(screen)
         self.setGeometry(screen.geometry())
         cast(QGuiApplication, QGuiApplication.instance()).screenRemoved.connect(self._on_screen_removed)
-        self.showFullScreen()
+        # `showFullScreen` would activate the window, which takes the keyboard from the teacher's.
+        self.setWindowState(Qt.WindowState.WindowFullScreen)
+        self.show()
         self._tasks.start(self._feed.load())
 
     def _turn(self, step: int) -> None:
