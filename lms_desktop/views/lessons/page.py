@@ -23,6 +23,7 @@ from lms_desktop.client.lessons.projected import can_project
 from lms_desktop.client.lessons.questions import PollQuestion
 from lms_desktop.client.lessons.steps import LessonStep
 from lms_desktop.client.programming.copies import BlankProgram
+from lms_desktop.client.session import WriteResult
 from lms_desktop.client.workspaces.presence import HelpRequest, lower_hand
 from lms_desktop.i18n import N_, _, pgettext
 from lms_desktop.protocol.local import OutboxItem
@@ -446,13 +447,27 @@ class LiveLessonPage(Page):
         fill_show_menu(menu, feed.plan, feed.step.item, self._show_item, is_projected=self._is_projecting)
 
     def _show_item(self, item: PlanItem | None) -> None:
-        self._act(partial(teaching.show_item, self.session, self._course_id, item.plan_id if item else 0))
         if item is None:
+            self._act(partial(teaching.show_item, self.session, self._course_id, 0))
             return
+        poll = self.feed.step.poll
+        is_asking = poll is not None and (poll.is_open or self._poll_buttons.round.poll is not None)
+
+        async def show() -> WriteResult:
+            result = await teaching.show_item(self.session, self._course_id, item.plan_id)
+            if poll is None or is_asking or result.is_pending:
+                return result
+            return await teaching.close_poll(self.session, poll)  # Its result would cover the item.
+
+        self._act(show)
         if item.record in self._followable:
             self._follow_work(item.record)
-        if not can_project(item, now_ms()) and (self._is_projecting or self._find_projector()):
+        if not (self._is_projecting or self._find_projector()):
+            return
+        if not can_project(item, now_ms()):
             self.messages.info(_("The projector shows only items that are open to the whole class."))
+        elif is_asking:
+            self.messages.info(_("The projector shows this item once you close the question or the round."))
 
     def _fill_more(self, menu: QMenu) -> None:
         editor = partial(self.context.navigate, copy_route(BlankProgram(self._course_id)))

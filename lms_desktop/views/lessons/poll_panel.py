@@ -94,6 +94,8 @@ class PollButtons(QWidget):
         self._enable(self._close, not is_waiting)
         self._enable(self._next, place is not None and not (poll.is_open or is_waiting))
         self._next.setVisible(place is not None)
+        for control in (self._reveal, self._again):
+            control.setHidden(poll.ends_round)
         if place is None:
             relabel(self._close, _("Close"), _("Close the question"))
         else:

@@ -70,10 +70,12 @@ class LessonScreen(QFrame):
         self._progress = ShareBar(0.25)
         self.chart = PollChart(name, context.session)
         self._key = label("", "strong", tone="success", wrap=True)
+        self._hint = label(_("Choose all that apply"), "muted", wrap=True)
         self._time = label("", "strong", tone="warning")
         self.round_result = RoundResultView(is_projected=True)
         self._plan = wrap_layout(vbox(gap=4))
-        self._content = wrap_layout(vbox(self.chart, self._key, self.round_result, self._plan, gap=16))
+        parts = (self.chart, self._hint, self._key, self.round_result, self._plan)
+        self._content = wrap_layout(vbox(*parts, gap=16))
         self._content.setParent(self)  # It has no layout here, so that large type cannot enlarge the window.
         self._footer = wrap_layout(
             vbox(hbox(self._course, self._time, self._count, gap=28, stretch=0), self._progress)
@@ -105,7 +107,7 @@ class LessonScreen(QFrame):
             return
         self._course.set_full_text(feed.plan.course.content.title if counter else "")
         ends_round = counter is not None and counter.poll.ends_round
-        for widget in (self.chart, self._time, self._count, self._progress):
+        for widget in (self.chart, self._hint, self._time, self._count, self._progress):
             widget.setVisible(counter is not None and not ends_round)
         self.round_result.setVisible(ends_round)
         self._plan.setVisible(counter is None)
@@ -139,6 +141,7 @@ class LessonScreen(QFrame):
         key = poll.content.key if poll.is_revealed and not poll.options else None
         self._key.setText(_("Correct answer: {answer}").format(answer=poll.describe_key(key)) if key else "")
         self._key.setVisible(key is not None)
+        self._hint.setVisible(poll.is_open and poll.takes_several)
 
     def _show_plan(self, plan: Plan, shown: PlanItem | None) -> None:
         title, items = _select_around(plan, shown)

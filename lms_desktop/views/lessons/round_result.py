@@ -11,11 +11,12 @@ from lms_desktop.views.widgets.common import ElidedLabel, clear_layout, hbox, la
 PROJECTED_QUESTIONS = 3
 
 
-def describe_class_result(result: RoundResult | None) -> str:
-    """Return a text such as "The class got 72% right", or "" before the first Reveal."""
+def describe_class_result(result: RoundResult | None, *, is_final: bool = False) -> str:
+    """Return a text such as "72% right so far", or "" before the first Reveal."""
     if result is None or not result.answered:
         return ""
-    return _("The class got {percent}% right").format(percent=round(100 * result.correct / result.answered))
+    text = _("The class got {percent}% right") if is_final else _("{percent}% right so far")
+    return text.format(percent=round(100 * result.correct / result.answered))
 
 
 def _describe_share(question: QuestionResult) -> str:
@@ -51,7 +52,7 @@ class RoundResultView(QWidget):
         if self._is_projected:
             questions = questions[:PROJECTED_QUESTIONS]
             caption = _("The hardest questions") if questions else ""
-        self._headline.setText(describe_class_result(result) or _("No answers were counted."))
+        self._headline.setText(describe_class_result(result, is_final=True) or _("No answers were counted."))
         self._share.set_share(result.correct, result.answered)
         self._caption.setText(caption if result.questions else "")
         clear_layout(self._rows)

@@ -168,7 +168,15 @@ class LessonBar(QFrame):
     def _start_poll(self, poll: Poll) -> None:
         self.tasks.cancel()
         self._answer = OwnPollAnswer(self._context.session, poll, self._answer)
+        focused = self.window().focusWidget()
+        has_focus = focused is not None and self.isAncestorOf(focused)
+        if has_focus:
+            self.setFocus()  # while the last question's controls are deleted
         self._build(poll, ())
+        if has_focus:
+            first_control = self._field or self._options[0][0]
+            first_control.show()  # now, because a hidden control cannot take the focus
+            self.focus_first()
         hint = _("Press {key} to answer.").format(key=FOCUS_KEY) if poll.is_open else ""
         if not poll.ends_round:
             announce(self._poll_box, f"{poll.heading}: {spoken_item_text(poll.text)} {hint}")
@@ -250,6 +258,9 @@ class LessonBar(QFrame):
         answer = self._answer
         if poll is None or answer is None:
             return
+        focused = self.window().focusWidget()
+        if not poll.is_open and isinstance(focused, QPushButton) and self._area.isAncestorOf(focused):
+            self.setFocus()  # Disabling the button would send the focus to the page, at every question.
         for position, (option, letter) in enumerate(self._options):
             tone = answer.tone_of(poll, position)
             option.setChecked(position in answer.chosen)

@@ -1,10 +1,13 @@
 """A round of questions, and the hand in the student's bar, in real windows."""
 
+from PySide6.QtWidgets import QPushButton
+
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.types.essay import Essay
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.lessons import teaching
-from lms_desktop.client.lessons.questions import choice_question
+from lms_desktop.client.lessons.questions import choice_question, text_question
+from lms_desktop.client.lessons.rounds import RoundPlan, RoundPlayer
 from lms_desktop.client.lessons.steps import load_step
 from lms_desktop.client.workspaces.presence import list_raised_hands
 from lms_desktop.views.lessons.projector import ProjectorWindow
@@ -18,6 +21,7 @@ from tests.support.courses.lessons import (
     start_round,
 )
 from tests.views.accessibility import find_accessibility_problems, find_label_problems
+from tests.views.lessons.shown_items import show
 from tests.views.navigation import go
 from tests.views.sample_courses import load_course
 from tests.views.school import open_session
@@ -142,3 +146,41 @@ def test_the_hand_is_in_the_bar_on_every_page_of_a_lesson_and_on_the_assignment_
     mia.press("lesson_bar.hand")
     mia.wait_until(lambda: hand.accessibleName() == "Raise hand")
     assert omar.run(list_raised_hands(staff)) == []
+
+
+def test_a_students_keyboard_stays_with_the_questions_of_a_round(open_app):
+    omar, mia = open_app("A").sign_in("omar"), open_app("B").sign_in("mia")
+    staff = omar.window.session
+    course = open_lesson(omar)
+    player = RoundPlayer(staff, course)
+    typed = QuizItem("Capital of Portugal?", text_question("", "Lisbon").key)
+    first, last = numbered_questions(2)
+    omar.run(player.start(RoundPlan("Recap", (first, typed, last)), 0))
+    mia.wait_for_text("Question 1 of 3")
+    mia.press_keys("F8")
+    mia.press_keys("B")
+    for number, control in ((2, "lesson_bar.answer"), (3, "lesson_bar.option.0")):
+        poll = omar.run(load_step(staff, course)).poll
+        omar.run(teaching.reveal(staff, poll))
+        mia.settle()
+        assert not isinstance(mia.window.focusWidget(), QPushButton)  # A late Space would press it.
+        omar.run(player.go_on(poll))
+        mia.wait_for_text(f"Question {number} of 3")
+        mia.settle()
+        assert mia.window.focusWidget() is mia.find(control)
+
+
+def test_showing_an_item_replaces_a_rounds_result_but_not_its_question(open_app):
+    omar = open_app("A").sign_in("omar")
+    staff = omar.window.session
+    course = open_lesson(omar)
+    first, second = (row.assignment for row in load_course(omar).assignments[:2])
+    player = omar.run(start_round(staff, course, 1))
+    poll = omar.run(load_step(staff, course)).poll
+    omar.run(teaching.reveal(staff, poll))
+    show(omar, first)
+    assert omar.page.feed.step.poll.id == poll.id
+    omar.run(player.go_on(poll))
+    omar.wait_for_text("The round is over")
+    show(omar, second)
+    assert (omar.page.feed.step.poll, omar.page.feed.step.item.record) == (None, second)
