@@ -23,6 +23,8 @@ class LastVersion(Record):
         is_submitted: It counts, which a withdrawn or rejected version does not.
     """
 
+    SINCE = 4
+
     time: Count = 0
     answer: bytes = b""
     has_attachments: bool = False

@@ -107,6 +107,8 @@ class DraftBase(Record):
         answer: The SHA-256 of its typed answer.
     """
 
+    SINCE = 4
+
     time: Count | None = None
     answer: bytes = b""
     note: str = ""

@@ -21,11 +21,15 @@ _HISTORY: Final = "history"
 class OpenQuizzesCopy(Record):
     """The quizzes that were open when the device last asked."""
 
+    SINCE = 4
+
     quizzes: tuple[QuizRow, ...]
 
 
 class QuizKeyCopy(Record):
     """A quiz's questions. `manifest` identifies the publication or correction that they come from."""
+
+    SINCE = 4
 
     manifest: bytes
     key: QuizKey
@@ -33,6 +37,8 @@ class QuizKeyCopy(Record):
 
 class HistoryCopy(Record):
     """The committed results that `summary` describes."""
+
+    SINCE = 4
 
     summary: PractisedCourseRow
     results: tuple[PracticeResult, ...]

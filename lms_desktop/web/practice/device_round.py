@@ -58,6 +58,8 @@ class StoredRound(Record):
         hints: Those that have been shown.
     """
 
+    SINCE = 4
+
     plan: PracticePlan
     time: int
     questions: tuple[StoredQuestion, ...]

@@ -27,6 +27,8 @@ _CLOCK_MAX_AGE_MS: Final = 10 * MINUTE
 class _SchoolClock(Record):
     """How far the school's clock was ahead of the device's at `time`, which is the school's Unix ms."""
 
+    SINCE = 4
+
     ahead_ms: int = 0
     time: int = 0
 

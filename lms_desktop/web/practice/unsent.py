@@ -19,12 +19,16 @@ BATCHES: Final = f"{UNSENT}batch/"
 class UnsentTry(Record):
     """The first try at one question. `response` is kept, but never sent, in case the key is corrected."""
 
+    SINCE = 4
+
     course: int
     results: tuple[PracticeResult, ...]
     response: Response
 
 
 class UnsentBatch(Record):
+    SINCE = 4
+
     course: int
     content: PracticeResults
 
