@@ -52,7 +52,7 @@ class SavedWorkDialog(Dialog):
             self.footer.insertWidget(position, control)
         origin = UnsubmittedWork(work.row.assignment, row.student)
         self._run_button = button(_("&Run"), "saved_work.run", icon_name="play", on_click=self.accept)
-        self._run_button.clicked.connect(lambda: self._run(origin))
+        self._run_button.clicked.connect(lambda: self._run_program(origin))
         self.view.add_tool(self._run_button)
         self._run_button.hide()
         self.finished.connect(lambda _result: self.view.close_file())
@@ -84,7 +84,7 @@ class SavedWorkDialog(Dialog):
         self._run_button.setVisible(any(is_program(file.entry.name) for file in files))
         await self._show_file()
 
-    def _run(self, origin: UnsubmittedWork) -> None:
+    def _run_program(self, origin: UnsubmittedWork) -> None:
         """Run the program that is shown, or else the assignment's usual one."""
         assert self._saved is not None
         name = self._saved.files[self._files.currentData()].entry.name
