@@ -105,10 +105,13 @@ class ClassProgress:
         for member in members:
             student = member.person
             response = responses.get(student)
+            is_here = self.state.is_here(student) or student in answered or self._is_in_quiz(student)
             total = counter.total(student) if counter else None
+            if total is not None and not (is_here or total[0]):  # A zero would suggest wrong answers.
+                total = None
             tile = replace(
                 self._build_work_tile(self.state, member),
-                is_here=self.state.is_here(student) or student in answered or self._is_in_quiz(student),
+                is_here=is_here,
                 hand=places.get(student, 0),
                 answer=counter.poll.describe(response) if counter and response else "",
                 is_correct=verdicts.get(student),

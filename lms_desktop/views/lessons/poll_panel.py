@@ -15,6 +15,7 @@ from lms_desktop.views.lessons.chart import PollChart, describe_count
 from lms_desktop.views.lessons.feed import LessonFeed
 from lms_desktop.views.lessons.round_control import ROUND_KEY, LessonAction, RoundControl
 from lms_desktop.views.lessons.round_result import RoundResultView, describe_class_result
+from lms_desktop.views.quizzes.items.item_text import spoken_item_text
 from lms_desktop.views.quizzes.monitor.dialogs import send
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import (
@@ -96,7 +97,9 @@ class PollButtons(QWidget):
         self._next.setVisible(place is not None)
         for control in (self._reveal, self._again):
             control.setHidden(poll.ends_round)
-        if place is None:
+        if poll.ends_round:
+            relabel(self._close, _("Close"))
+        elif place is None:
             relabel(self._close, _("Close"), _("Close the question"))
         else:
             relabel(self._close, _("End round"))
@@ -161,7 +164,7 @@ class PollPanel(Card):
             self._count.setText(poll.heading)
             self.round_result.show_result(round_result)
             self._scroll.setAccessibleName(self.round_result.description)
-            self._announce_state(counter, poll.heading)
+            self._announce_state(counter, f"{poll.heading}.")
         else:
             progress = counter.countdown.describe() or describe_class_result(round_result)
             self._round.setText("  ·  ".join(filter(None, (poll.heading, progress))))
@@ -172,7 +175,7 @@ class PollPanel(Card):
         is_new = self._announced != (counter.poll.id, state)
         self._announced = counter.poll.id, state
         if is_new:
-            announce(self, f"{state}. {self._scroll.accessibleName()}")
+            announce(self, f"{state} {self._scroll.accessibleName()}")
         return is_new
 
     def _show_question(self, counter: PollCounter, *, can_teach: bool) -> None:
@@ -200,9 +203,13 @@ class PollPanel(Card):
         counts = (f"{bar.letter or bar.typed or bar.text}: {bar.count}" for bar in bars)
         self._scroll.setAccessibleName(", ".join((self._count.text(), *counts)))
         is_complete = answered >= counter.class_size
-        if poll.is_open and poll.content.round is not None:
-            state = poll.heading
-        if not self._announce_state(counter, state) and is_complete and not self._is_complete:
+        spoken = f"{state}."
+        if poll.is_open and poll.content.round is not None:  # The teacher has not just chosen this question.
+            spoken = f"{poll.heading}: {spoken_item_text(poll.text)}"
+        elif poll.is_revealed and counter.key is not None:
+            answer = _("Correct answer: {answer}").format(answer=poll.describe_key(counter.key))
+            spoken = f"{state}. {answer}."
+        if not self._announce_state(counter, spoken) and is_complete and not self._is_complete:
             announce(self, self._count.text())
         self._is_complete = is_complete
 

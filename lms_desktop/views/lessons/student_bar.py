@@ -177,9 +177,9 @@ class LessonBar(QFrame):
             first_control = self._field or self._options[0][0]
             first_control.show()  # now, because a hidden control cannot take the focus
             self.focus_first()
-        hint = _("Press {key} to answer.").format(key=FOCUS_KEY) if poll.is_open else ""
+        hint = _("Press {key} to answer.").format(key=FOCUS_KEY) if poll.is_open and not has_focus else ""
         if not poll.ends_round:
-            announce(self._poll_box, f"{poll.heading}: {spoken_item_text(poll.text)} {hint}")
+            announce(self._poll_box, f"{poll.heading}: {spoken_item_text(poll.text)} {hint}".strip())
         self.tasks.start(self._load_answer(self._answer, poll), key="refresh")
         if poll.content.blob is not None:
             self.tasks.start(self._load_images(poll))

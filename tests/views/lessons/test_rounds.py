@@ -76,6 +76,7 @@ def test_one_key_plays_a_draft_and_the_projector_has_only_the_classs_result(open
 
     mia.wait_for_text("The round is over")
     omar.wait_for_text("Teach again")
+    assert [tile.total for tile in omar.page.tiles.tiles if not tile.is_here] == ["", ""]
     assert omar.page.panel.round_result.description.endswith("Teach again, 2. Question 2? 0%")
     omar.wait_until(lambda: "The class got 50% right" in omar.visible_text(projector))
     assert not any(text in omar.visible_text(projector) for text in ("Mia", "Secret recap"))
@@ -148,7 +149,7 @@ def test_the_hand_is_in_the_bar_on_every_page_of_a_lesson_and_on_the_assignment_
     assert omar.run(list_raised_hands(staff)) == []
 
 
-def test_a_students_keyboard_stays_with_the_questions_of_a_round(open_app):
+def test_a_students_keyboard_stays_with_the_questions_of_a_round(open_app, announcements):
     omar, mia = open_app("A").sign_in("omar"), open_app("B").sign_in("mia")
     staff = omar.window.session
     course = open_lesson(omar)
@@ -159,15 +160,23 @@ def test_a_students_keyboard_stays_with_the_questions_of_a_round(open_app):
     mia.wait_for_text("Question 1 of 3")
     mia.press_keys("F8")
     mia.press_keys("B")
+    omar.wait_for_text("1 of 3 answered")
     for number, control in ((2, "lesson_bar.answer"), (3, "lesson_bar.option.0")):
         poll = omar.run(load_step(staff, course)).poll
         omar.run(teaching.reveal(staff, poll))
         mia.settle()
         assert not isinstance(mia.window.focusWidget(), QPushButton)  # A late Space would press it.
+        omar.wait_for_text("Revealed")
         omar.run(player.go_on(poll))
         mia.wait_for_text(f"Question {number} of 3")
         mia.settle()
         assert mia.window.focusWidget() is mia.find(control)
+    for spoken in (
+        "Question 3 of 3: Question 2?",  # Without the hint, because F8 would now leave the bar.
+        "Question 3 of 3: Question 2? 0 of 3 answered, A: 0, B: 0",
+        "Revealed. Correct answer: B. 1 of 3 answered, A: 0, B: 1",
+    ):
+        mia.wait_until(lambda spoken=spoken: spoken in announcements)
 
 
 def test_showing_an_item_replaces_a_rounds_result_but_not_its_question(open_app):
