@@ -11,5 +11,5 @@ components. A user's command then passes through:
 - `consensus` and `raft`, which commit it to the log, using `transport` and `storage`;
 - `ledger`, which verifies it and applies the rules of `school`.
 
-`docs/architecture.md` lists all the layers.
+The contract "Node layers" in `pyproject.toml` lists all the layers.
 """
