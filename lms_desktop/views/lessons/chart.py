@@ -92,6 +92,7 @@ class _BarRow(QWidget):
         text = ItemText(name, bar.text, images) if bar.text else None
         if text is not None:
             text.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+            text.fix_direction(self.isRightToLeft())  # It stays beside its letter, in any language.
         caption = hbox(text, *([pick] if pick else []), self._count, gap=12, stretch=0)
         caption.insertWidget(1, self._before)
         body = vbox(None, caption, self._share, self._share_before, None, gap=3)

@@ -241,6 +241,7 @@ class LessonBar(QFrame):
             caption: QWidget = label(item_plain_text(text), wrap=True)
             if needs_rich_text(text):
                 caption = ItemText(f"{name}.text", text, images)
+                caption.fix_direction(self.isRightToLeft())
                 caption.setAttribute(Qt.WidgetAttribute.WA_TransparentForMouseEvents)
             parts = (letter, caption) if text else (None, letter, None)
             spoken = f"{letter.text()} {spoken_item_text(text)}".strip()
