@@ -245,13 +245,33 @@ def test_a_crop_that_hides_nothing_is_not_reported() -> None:
     assert not StudentCopy(deck_with_picture(picture(TOP), png.getvalue())).hidden
 
 
-def test_the_teacher_is_asked_only_about_a_large_crop_that_cannot_be_blanked() -> None:
-    trimmed = picture('<a:srcRect b="5000"/>')
-    assert not StudentCopy(deck_with_picture(picture(TOP), b"a metafile")).is_clean
-    assert not StudentCopy(deck_with_picture(trimmed, b"a metafile")).hidden
-    assert inspect("a.pptx", deck_with_picture(trimmed, scan())) == ["cropped"]
-    assert inspect("a.ppsx", deck_with_picture(trimmed, scan())) == []
-    assert inspect("a.ppsx", deck_with_picture(picture(TOP), scan())) == ["cropped"]
+def with_last_line(*, is_written: bool, is_animated: bool = False) -> bytes:
+    """Return a page whose last twentieth is blank, or has an answer in its last frame."""
+    frames = [Image.new("RGB", (100, 400), "white") for _frame in range(2 if is_animated else 1)]
+    for number, frame in enumerate(frames):
+        frame.paste("black", (10, 10, 90, 20 + number))
+    if is_written:
+        frames[-1].paste(RED, (10, 388, 90, 396))
+    frames[0].save(output := io.BytesIO(), "GIF", save_all=True, append_images=frames[1:])
+    return output.getvalue()
+
+
+@pytest.mark.parametrize("is_animated", [False, True])
+@pytest.mark.parametrize("is_written", [False, True])
+def test_one_cropped_line_is_reported_unless_it_is_blank(is_written: bool, is_animated: bool) -> None:
+    page = with_last_line(is_written=is_written, is_animated=is_animated)
+    deck = deck_with_picture(picture('<a:srcRect b="5000"/>'), page)
+    expected = ["cropped"] if is_written else []
+    assert inspect("a.pptm", deck) == expected
+    assert inspect("a.odt", odt_with_picture(page, "0.2in")) == expected
+    assert StudentCopy(deck).is_clean is not (is_written and is_animated)
+
+
+def test_any_crop_of_a_vector_drawing_is_reported_unless_it_is_a_sliver() -> None:
+    assert not StudentCopy(deck_with_picture(picture('<a:srcRect b="3000"/>'), b"a metafile")).is_clean
+    assert not StudentCopy(deck_with_picture(picture('<a:srcRect b="400" l="700"/>'), b"a metafile")).hidden
+    assert inspect("a.odt", odt_with_picture(b"a metafile", "0.2in")) == ["cropped"]
+    assert inspect("a.odt", odt_with_picture(b"a metafile", "0.01in")) == []
 
 
 def test_a_word_file_and_the_questions_from_it_get_only_the_shown_part() -> None:
@@ -266,10 +286,15 @@ def test_a_word_file_and_the_questions_from_it_get_only_the_shown_part() -> None
     assert [opened(data).size for data in pictures] == [(100, 40)]
 
 
-def test_an_opendocument_crop_is_reported_and_applied_to_a_paste() -> None:
-    style = '<style:style style:name="C"><style:graphic-properties fo:clip="rect(0in, 0in, 0.625in, 0in)"/>'
+def odt_with_picture(data: bytes, bottom_crop: str) -> bytes:
+    clip = f"rect(0in, 0in, {bottom_crop}, 0in)"
+    style = f'<style:style style:name="C"><style:graphic-properties fo:clip="{clip}"/></style:style>'
     frame = '<text:p><draw:frame draw:style-name="C"><draw:image xlink:href="a.png"/></draw:frame></text:p>'
-    document = files.odf("text", frame, {"a.png": scan()}, f"{style}</style:style>")
+    return files.odf("text", frame, {"a.png": data}, style)
+
+
+def test_an_opendocument_crop_is_reported_and_applied_to_a_paste() -> None:
+    document = odt_with_picture(scan(), "0.625in")
     assert inspect("a.odt", document) == ["cropped"]
     pasted = odf_to_html(document).html.partition("base64,")[2].partition('"')[0]
     assert opened(b64decode(pasted)).size == (100, 40)

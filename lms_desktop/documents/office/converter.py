@@ -29,7 +29,7 @@ from lms_desktop.documents.office.conversion import (
     is_legacy,
     list_documents,
 )
-from lms_desktop.documents.office.crops import shown_odf_region
+from lms_desktop.documents.office.crops import hides_content, shown_odf_region
 from lms_desktop.documents.office.numbering import write_labels_as_text
 from lms_desktop.documents.office.package import OfficePackage, is_encrypted_ooxml
 from lms_desktop.documents.office.preview_text import embed_text
@@ -122,19 +122,17 @@ def _inspect(request: ConversionRequest, depth: int) -> ConversionResult:
         return ConversionResult(hidden=find_hidden_content(request.name, decode_text(request.data) or ""))
     elif is_legacy(request.name, data):
         data = _upgrade(request)
-    return _inspect_package(data, "" if depth else file_extension(request.name))
+    return _inspect_package(data)
 
 
-def _inspect_package(data: bytes, extension: str) -> ConversionResult:
-    """`extension` is "" for a document in an archive, of which no copy is made."""
+def _inspect_package(data: bytes) -> ConversionResult:
     copy = StudentCopy(data)
     if copy.format not in CLEANED_FORMATS:
         package = OfficePackage(data)
-        if any(shown_odf_region(*picture).is_large_crop for picture in package.list_odf_pictures()):
-            package.hidden.add("cropped")
+        for clip, picture in package.list_odf_pictures():
+            if hides_content(picture, [shown_odf_region(clip, picture)]) is not False:
+                package.hidden.add("cropped")
         return ConversionResult(hidden=sorted(package.hidden), format=package.format)
-    if extension != copy.format and not copy.has_large_crop:
-        copy.hidden.discard("cropped")  # The teacher would have to decide about every trimmed border.
     return ConversionResult(hidden=sorted(copy.hidden), format=copy.format if copy.is_clean else "")
 
 

@@ -10,7 +10,7 @@ import re
 from collections.abc import Collection
 from typing import Any, Final, NamedTuple
 
-from PIL import ExifTags, Image, JpegImagePlugin
+from PIL import ExifTags, Image, ImageSequence, JpegImagePlugin
 
 from lms_desktop.documents.office.elements import Element, attribute, local_name
 from lms_desktop.documents.office.slide_geometry import odf_points
@@ -18,8 +18,10 @@ from lms_desktop.documents.office.slide_geometry import odf_points
 _FORMATS: Final = ("PNG", "JPEG", "GIF", "BMP", "TIFF", "WEBP")
 _MARGIN_PX: Final = 2  # Renderers round a crop differently, and blend the pixels on its edge.
 _PLAIN_RANGE: Final = 8  # of 255 levels; the noise of JPEG compression in an area of one colour
-_LARGE_CROP: Final = 0.2  # of a picture's area
+_SLIVER: Final = 0.01  # of a picture's width or height; less than a line of text on a whole page
+_ASSUMED_INCHES: Final = 4  # for a picture whose size cannot be read, so that a sliver is 1 mm
 _DEFAULT_DPI: Final = 96
+_DECODING_ERRORS: Final = (OSError, SyntaxError, ValueError, Image.DecompressionBombError)
 _ODF_LENGTH: Final = re.compile(r"-?[\d.]+[a-z]{2}")
 
 
@@ -32,9 +34,9 @@ class Region(NamedTuple):
     bottom: float = 1
 
     @property
-    def is_large_crop(self) -> bool:
-        """Whether enough is cut off to ask the teacher about it. Most crops only trim a border."""
-        return (self.right - self.left) * (self.bottom - self.top) < 1 - _LARGE_CROP
+    def is_nearly_whole(self) -> bool:
+        """Whether too little is cut off each edge to hold anything legible."""
+        return max(self.left, self.top, 1 - self.right, 1 - self.bottom) <= _SLIVER
 
     def in_pixels(self, image: Image.Image, margin: int = 0) -> tuple[int, int, int, int]:
         return (
@@ -66,12 +68,15 @@ def shown_region(use: Element) -> Region:
 def shown_odf_region(clip: str, data: bytes) -> Region:
     """Return what an `fo:clip` shows of a picture. Its lengths are measured on the unscaled picture."""
     lengths = _ODF_LENGTH.findall(clip)
-    if len(lengths) != len(WHOLE) or (image := _open(data)) is None:
+    if len(lengths) != len(WHOLE):
         return WHOLE
     top, right, bottom, left = (odf_points(length) / 72 for length in lengths)
-    dpi_x, dpi_y = (float(dpi) or _DEFAULT_DPI for dpi in image.info.get("dpi", (0, 0)))
-    width = image.width / dpi_x
-    height = image.height / dpi_y
+    width: float = _ASSUMED_INCHES
+    height: float = _ASSUMED_INCHES
+    if (image := _open(data)) is not None:
+        dpi_x, dpi_y = (float(dpi) or _DEFAULT_DPI for dpi in image.info.get("dpi", (0, 0)))
+        width = image.width / dpi_x
+        height = image.height / dpi_y
     return _inset(left / width, top / height, right / width, bottom / height)
 
 
@@ -105,17 +110,27 @@ def hides_content(data: bytes, regions: Collection[Region]) -> bool | None:
     """Return whether a picture has more than plain colour outside the regions.
 
     Returns:
-        None if it cannot be edited, because it is a vector drawing, is animated or is damaged.
+        None if it may have, but cannot be edited, because it is a vector drawing, is animated or is damaged.
     """
+    if WHOLE in regions:
+        return False
+    if_unreadable = False if any(region.is_nearly_whole for region in regions) else None
     image = _open(data)
     if image is None:
-        return None
+        return if_unreadable
     if image.info.get("comment") == _blanking_record(regions):
         return False
     try:
-        histogram = _with_byte_levels(image).histogram(_mask_outside(image, regions))
-    except OSError, SyntaxError, ValueError:
-        return None
+        if not _is_animated(image):
+            return _has_detail_outside(image, regions)
+        has_detail = any(_has_detail_outside(frame, regions) for frame in ImageSequence.Iterator(image))
+    except _DECODING_ERRORS:
+        return if_unreadable
+    return if_unreadable if has_detail else False
+
+
+def _has_detail_outside(image: Image.Image, regions: Collection[Region]) -> bool:
+    histogram = _with_byte_levels(image).histogram(_mask_outside(image, regions))
     for start in range(0, len(histogram), 256):
         levels = [level for level, count in enumerate(histogram[start : start + 256]) if count]
         if levels and levels[-1] - levels[0] > _PLAIN_RANGE:
@@ -139,21 +154,24 @@ def cut_to_region(data: bytes, region: Region) -> bytes:
     if region == WHOLE:
         return data
     image = _open(data)
-    if image is None:
-        return b"" if region.is_large_crop else data
     try:
+        if image is None or _is_animated(image):
+            return data if hides_content(data, [region]) is False else b""
         return _encode(image.crop(region.in_pixels(image)), image)
-    except OSError, SyntaxError, ValueError:
+    except _DECODING_ERRORS:
         return b""
 
 
 def _open(data: bytes) -> Image.Image | None:
     try:
-        image = Image.open(io.BytesIO(data), formats=_FORMATS)
-        # A phone's JPEG can have a second frame, with a depth map or a preview.
-        return None if image.format != "MPO" and getattr(image, "is_animated", False) else image
+        return Image.open(io.BytesIO(data), formats=_FORMATS)
     except OSError, ValueError, Image.DecompressionBombError:
         return None
+
+
+def _is_animated(image: Image.Image) -> bool:
+    """A phone's JPEG is not, although it can have a second frame, with a depth map or a preview."""
+    return image.format != "MPO" and getattr(image, "is_animated", False)
 
 
 def _with_byte_levels(image: Image.Image) -> Image.Image:

@@ -40,9 +40,8 @@ class StudentCopy(OfficePackage):
     `hidden` lists the kinds that it had. Files of other formats are not changed.
 
     Attributes:
-        is_clean: False if an embedded object has hidden content, or if a picture that cannot be edited has a
-            large crop. Removing either would remove what it shows.
-        has_large_crop: See `Region.is_large_crop`.
+        is_clean: False if an embedded object has hidden content, or if the crop of a picture that cannot be
+            edited may hide something. Removing either would remove what it shows.
     """
 
     def __init__(self, data: bytes) -> None:
@@ -51,7 +50,6 @@ class StudentCopy(OfficePackage):
         self._unedited = {name: _digest(root) for name, root in self._parts.items()}
         self._crops: dict[str, set[Region]] = {}  # what is shown of each picture that is to be blanked
         self.is_clean = True
-        self.has_large_crop = False
         if self.format not in CLEANED_FORMATS:
             return
         used = {name: set(_find_users(root)) for name, root in self._parts.items()}
@@ -108,20 +106,18 @@ class StudentCopy(OfficePackage):
         """Find the pictures that have something which none of their uses shows."""
         for name, uses in self._find_picture_uses().items():
             regions = set(map(shown_region, uses))
-            if WHOLE in regions:
+            if WHOLE in regions:  # This saves reading most pictures.
                 continue
-            is_large = all(region.is_large_crop for region in regions)
             is_hiding = hides_content(self._zip.read(name), regions)
             if is_hiding:
                 self._crops[name] = regions
                 sources = (each for use in uses for each in use.iterfind("{*}extLst/{*}ext"))
                 remove(each for each in sources if find_named(each, *_PICTURE_SOURCES))
-            elif is_hiding is None and is_large:
+            elif is_hiding is None:
                 self.is_clean = False
             else:
                 continue
             self.hidden.add("cropped")
-            self.has_large_crop |= is_large
 
     def _find_picture_uses(self) -> dict[str, list[Element]]:
         """Map the name of each picture that is kept to the elements that draw it."""
