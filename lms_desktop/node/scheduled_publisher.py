@@ -5,7 +5,7 @@ unresponsive node delays the others by one interval, and if two propose at once 
 cannot publish early, because the rules use cluster time.
 
 A node can neither alter a draft nor read extensions, so it leaves two kinds for an instructor's app. These
-are files with hidden content that a release before 0.6.0 scheduled (`clean_scheduled_files`), and solutions
+are files with hidden content that a release before 0.7.0 scheduled (`clean_scheduled_files`), and solutions
 to work that may have been extended since (`publish_overdue`).
 """
 

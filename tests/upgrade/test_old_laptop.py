@@ -7,9 +7,11 @@ from pathlib import Path
 from unittest.mock import AsyncMock, patch
 
 import pytest
+from msgspec.structs import replace
 
 from lms_desktop import wire
-from lms_desktop.client.courses import announcements, drafts, extensions
+from lms_desktop.client.courses import announcements, course, drafts, extensions
+from lms_desktop.client.courses.published_files import clean_published_files
 from lms_desktop.client.courses.scheduled_files import clean_scheduled_files
 from lms_desktop.client.errors import FeatureUnavailableError
 from lms_desktop.client.files.blobs import StoredFiles
@@ -114,7 +116,7 @@ async def test_a_newer_option_names_the_laptop_and_works_after_enable_now(room: 
         await action(room)
 
 
-@pytest.mark.parametrize("room", [2], indirect=True)
+@pytest.mark.parametrize("room", [3], indirect=True)
 @async_test
 async def test_files_that_were_scheduled_before_the_update_lose_their_hidden_content(room, tmp_path):
     teacher = room.instructor
@@ -180,3 +182,55 @@ async def test_hidden_content_that_is_due_before_an_instructor_signs_in_is_held_
     stored = StoredFiles(teacher.link, files.manifest, None, files.files, ())
     parts = office_files.unzipped(await stored.read(stored.files[1]))
     assert not any(office_files.SECRET.encode() in part for part in parts.values())
+
+
+@pytest.mark.parametrize("room", [3], indirect=True)
+@async_test
+async def test_files_that_were_published_before_the_update_lose_their_hidden_content(room, tmp_path):
+    teacher, student = room.instructor, room.students[0]
+    contents = {
+        "deck.pptx": office_files.pptx(),
+        "marks.xlsx": office_files.xlsx(),
+        "sheet.docx": office_files.docx(),
+        "chosen.pptx": office_files.zipped({**office_files.unzipped(office_files.pptx()), "other": b""}),
+    }
+    for name, data in contents.items():
+        (tmp_path / name).write_bytes(data)
+    deck, marks, sheet, chosen = [(await drafts.validate_files([tmp_path / name]))[0] for name in contents]
+
+    async def publish(content, *files, unchanged=()) -> int:
+        sent = await drafts.publish(
+            teacher, course=room.course, content=content, files=files, unchanged=unchanged
+        )
+        return sent.record_id
+
+    async def read(stored: StoredFiles) -> list[bytes]:
+        return [await stored.read(file) for file in stored.files]
+
+    def has_secret(data: bytes) -> bool:
+        return any(office_files.SECRET.encode() in part for part in office_files.unzipped(data).values())
+
+    with_notes = await publish(Material("With notes"), chosen, unchanged={chosen.file.sha256})
+    with patch.object(drafts, "find_files_to_clean", AsyncMock(return_value=[])):  # It found nothing.
+        lecture = await publish(Material("Lecture"), deck, marks)
+        homework = await publish((await course.get_assignment(teacher, room.assignment)).content, sheet)
+    await upgrade_rules_version(room.admin)
+    row = await course.get_material(teacher, lecture)
+    renamed = replace(row.content, title="Lecture 1")
+    await course.edit_material(teacher, material=lecture, replaces=row.revision, content=renamed)
+
+    cleaned, uncleaned = [warning async for warning in clean_published_files(teacher)]
+    assert "Lecture 1" in cleaned
+    assert "cannot be left out: Lecture 1." in uncleaned
+    slides, workbook = await read(await course.open_material(student, material=lecture))
+    (document,) = await read(await course.open_assignment(student, assignment=homework))
+    assert not has_secret(slides)
+    assert not has_secret(document)
+    assert workbook == contents["marks.xlsx"]
+    assert await read(await course.open_material(student, material=with_notes)) == [contents["chosen.pptx"]]
+    originals = [
+        drafts.get_draft_files(teacher, each)
+        for each in await drafts.list_drafts(teacher, course=room.course)
+    ]
+    assert {(await read(each))[0] for each in originals} == {contents["deck.pptx"], contents["sheet.docx"]}
+    assert [warning async for warning in clean_published_files(teacher)] == []

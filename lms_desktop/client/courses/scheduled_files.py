@@ -1,4 +1,4 @@
-"""Checks the files of drafts that a release before 0.6.0 scheduled, and did not check for hidden content.
+"""Checks the files of drafts that a release before 0.7.0 scheduled, which may have hidden content.
 
 Storage nodes can publish a scheduled draft only exactly as it was saved, so they hold such a draft back until
 an instructor's app has cleaned it.

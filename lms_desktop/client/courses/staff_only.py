@@ -2,7 +2,7 @@
 
 A mark belongs to a plan ID, so it survives edits, and applies whenever that item is a draft. It is stored as
 a key of the course's `ImportHistory`, which every rules version has. The exception is stored in the same
-way: a file whose hidden content a teacher has chosen to include.
+way: a file whose hidden content a teacher has chosen to include. So are the checks of `published_files`.
 
 Releases before 0.6.0 imported what a source had hidden as ordinary drafts. Nothing tells those from the
 import's other drafts, so all of them are Staff only until the same source is imported again.
@@ -28,6 +28,10 @@ def _key(plan_id: int, mark: StaffOnly) -> int:
 
 def _file_key(file_hash: bytes) -> int:
     return int.from_bytes(sha256(b"included/" + file_hash).digest()[:6])
+
+
+def _check_key(item_id: int, manifest: bytes) -> int:
+    return int.from_bytes(sha256(b"checked/%d/" % item_id + manifest).digest()[:6])
 
 
 async def _load_history(session: Session, course_id: int) -> list[ImportHistory]:
@@ -70,6 +74,19 @@ async def load_included(session: Session, course_id: int, hashes: Collection[byt
 async def save_included(session: Session, course_id: int, hashes: Collection[bytes]) -> list[WriteResult]:
     """Record a teacher's choice to hand out files as they are, by their SHA-256 hashes."""
     return await _save_keys(session, course_id, set(map(_file_key, hashes)))
+
+
+async def find_unchecked(
+    session: Session, course_id: int, file_sets: Collection[tuple[int, bytes]]
+) -> set[tuple[int, bytes]]:
+    """Return those of these pairs of an item's ID and a manifest hash that `save_checked` has not had."""
+    keys = await _load_keys(session, course_id)
+    return {file_set for file_set in file_sets if _check_key(*file_set) not in keys}
+
+
+async def save_checked(session: Session, course_id: int, file_sets: Collection[tuple[int, bytes]]) -> None:
+    """Record that these files of published items need no further check for hidden content."""
+    await _save_keys(session, course_id, {_check_key(*file_set) for file_set in file_sets})
 
 
 async def copy_included(

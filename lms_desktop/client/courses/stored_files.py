@@ -73,7 +73,7 @@ async def check_stored_files(
             yield None
             return
         unchanged = {file.sha256 for file in stored.files} - {each.entry.file.sha256 for each in hidden}
-        yield Reupload(await _copy_all(stored, folder), unchanged)
+        yield Reupload(await copy_all(stored, folder), unchanged)
     finally:
         await asyncio.to_thread(remove_folder, folder, ignore_errors=True)
 
@@ -109,7 +109,8 @@ async def _require_removable(
             )
 
 
-async def _copy_all(stored: StoredFiles, folder: Path) -> list[CheckedFile]:
+async def copy_all(stored: StoredFiles, folder: Path) -> list[CheckedFile]:
+    """Copy an item's files into a folder, and return them with its empty folders, to be uploaded again."""
     empty_folders = [
         CheckedFile(os.fsencode(folder), FileEntry(name, 0, bytes(32))) for name in stored.empty_folders
     ]

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from PySide6.QtCore import QObject, QTimer
 
 from lms_desktop.client.attendance import signed_in
+from lms_desktop.client.courses.published_files import clean_published_files
 from lms_desktop.client.courses.scheduled_files import clean_scheduled_files
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.grading import team_sharing
@@ -33,6 +34,7 @@ class BackgroundJobs(QObject):
         self._is_present = is_present
         self._lost_submissions = LostSubmissionMonitor(context.session)
         self._scores: ArrivingScores | None = None
+        self._has_checked_published_files = False
         self._timers = (
             self._repeat(self._restore_quarantined_saves, QUARANTINE_POLL_MS),
             self._repeat(self._send_held_answers, HELD_ANSWERS_POLL_MS),
@@ -53,6 +55,8 @@ class BackgroundJobs(QObject):
             self._tasks.start(self._context.rewrapper.run())
             if not self._tasks.is_running("scheduled_files"):
                 self._tasks.start(self._clean_scheduled_files(), key="scheduled_files", on_error=_is_expected)
+            if not (self._has_checked_published_files or self._tasks.is_running("published_files")):
+                self._tasks.start(self._clean_published_files(), key="published_files", on_error=_is_expected)
             self.share_team_work()
 
     def release_scores(self, changes: ChangeSet) -> None:
@@ -117,6 +121,13 @@ class BackgroundJobs(QObject):
     async def _clean_scheduled_files(self) -> None:
         async for warning in clean_scheduled_files(self._session):
             self._context.messages.warning(warning, source=warning)  # It stays until it is dismissed.
+
+    async def _clean_published_files(self) -> None:
+        if not (await self._session.status()).quorum:  # Offline, an item may be out of date.
+            return
+        self._has_checked_published_files = True  # After a failure, the next sign-in continues.
+        async for warning in clean_published_files(self._session):
+            self._context.messages.warning(warning, source=warning)
 
     async def _recover_lost_submissions(self) -> None:
         for warning in await self._lost_submissions.run():
