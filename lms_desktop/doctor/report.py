@@ -12,7 +12,6 @@ from pathlib import Path
 from lms_desktop import __version__
 from lms_desktop.client.machines.diagnostics import Finding, Health
 from lms_desktop.config import user_data_dir
-from lms_desktop.doctor.local_checks import LOCKED_DRAFTS_AREA
 from lms_desktop.i18n import _
 from lms_desktop.system.logs import LOG_FOLDER, MAX_BYTES
 
@@ -51,7 +50,6 @@ def export_diagnostics(findings: Sequence[Finding], data_dir: Path, destination:
     Raises:
         OSError: The file cannot be written.
     """
-    findings = [finding for finding in findings if finding.area != LOCKED_DRAFTS_AREA]  # It names students.
     with zipfile.ZipFile(destination, "w", zipfile.ZIP_DEFLATED) as archive:
         archive.writestr("report.txt", to_text(findings) + "\n")
         archive.writestr("report.json", to_json(findings) + "\n")

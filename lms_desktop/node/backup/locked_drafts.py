@@ -1,7 +1,7 @@
 """Recognises the drafts that a student signed with keys which a repair has discarded.
 
-The ledger cannot verify such a draft, and only her archived, wrapped keys can unlock it. The archives
-therefore stay while one exists, and a backup has those keys beside it. Everything here blocks on the disk.
+The ledger cannot verify such a draft, and only her archived, wrapped keys can unlock it. Those keys
+outlast their archive while one exists, and a backup has them too. Everything here blocks on the disk.
 
 See docs/design/backup.md#work-that-a-repair-leaves-out.
 """
@@ -36,10 +36,10 @@ def find_signer(
     return None
 
 
-def read_locked_draft_authors(
+def read_locked_draft_keys(
     data: Path, cluster: ClusterInfo, ledger: sqlite3.Connection, on_damage: OnDamage
-) -> Iterator[int]:
-    """Yield the author's ID for each draft in a data folder that she can still unlock or discard.
+) -> Iterator[ArchivedKeys]:
+    """Yield the keys of each draft in a data folder that its author can still unlock or discard.
 
     Raises:
         sqlite3.Error: The autosaves cannot be read.
@@ -53,5 +53,5 @@ def read_locked_draft_authors(
             # If its assignment is still to be restored, that lost change keeps the archives.
             if is_erased(ledger, ValueInfo.of(value, times)) or not get_assignment(ledger, value.subject):
                 continue
-            if find_signer(value, cluster.cluster_id, keys_of(value.author)):
-                yield value.author
+            if signer := find_signer(value, cluster.cluster_id, keys_of(value.author)):
+                yield signer

@@ -19,11 +19,11 @@ from lms_desktop.node.ledger.view import LedgerView
 from lms_desktop.node.outbox import orphan_status, outbox_db
 from lms_desktop.node.outbox.hinted_handoff import HANDOFF_DIR
 from lms_desktop.node.outbox.orphan_reader import (
-    RESTORED_KEYS_SUFFIX,
     ArchivedKeys,
     OnDamage,
     read_orphans,
     read_submissions,
+    write_restored_keys,
 )
 from lms_desktop.node.storage import database
 from lms_desktop.node.transport.cluster_file import ClusterInfo, load_cluster_info
@@ -183,11 +183,7 @@ def _restore_keys(data: Path, ledger: LedgerView, keys: ArchivedKeys) -> None:
     person = keys.row.person
     if keys.row.signing is None or orphan_status.is_erased_since(ledger.db, (person,), keys.timestamp):
         return
-    folder = data / outbox_db.FROM_BACKUPS_FOLDER
-    folder.mkdir(mode=filesystem.SERVICE_FOLDER_MODE, exist_ok=True)
-    name = f"{person}-{keys.row.signing[:16].hex()}{RESTORED_KEYS_SUFFIX}"
-    filesystem.write_atomically(folder / name, encode(keys), 0o600)
-    filesystem.fsync_directory(data)
+    write_restored_keys(data / outbox_db.FROM_BACKUPS_FOLDER, keys)
 
 
 def _is_unsent(ledger: LedgerView, change: BackedUpChange) -> bool:

@@ -171,8 +171,18 @@ def read_keys(
     return sorted(archived, key=lambda keys: keys.timestamp, reverse=True)
 
 
+def write_restored_keys(archive: Path, keys: ArchivedKeys) -> Path:
+    """Durably store keys in an archive that has no ledger, and return their file. Raises `OSError`."""
+    assert keys.row.signing is not None
+    archive.mkdir(mode=filesystem.SERVICE_FOLDER_MODE, exist_ok=True)
+    path = archive / f"{keys.row.person}-{keys.row.signing[:16].hex()}{RESTORED_KEYS_SUFFIX}"
+    filesystem.write_atomically(path, encode(keys), 0o600)
+    filesystem.fsync_directory(archive.parent)
+    return path
+
+
 def read_restored_keys(archive: Path, person: int) -> list[ArchivedKeys]:
-    """Return a person's keys that a repair has copied from backups. Raises `OSError` or `WireError`."""
+    """Return a person's keys that `write_restored_keys` has stored. Raises `OSError` or `WireError`."""
     paths = filesystem.list_matching(archive, f"{person}-*{RESTORED_KEYS_SUFFIX}")
     return [decode(ArchivedKeys, filesystem.read(path)) for path in paths]
 

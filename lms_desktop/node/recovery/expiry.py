@@ -3,6 +3,7 @@
 Archives (`before-*`), quarantined databases and divergence reports are never written again, so a later
 erasure cannot change them. They expire instead: after a month, or as soon as someone erases data, since a
 repair cannot go back past that anyway. A copy that may hold the last of someone's work does not expire.
+A locked draft needs only its author's wrapped keys, which move to an archive of their own.
 
 Ages are counted, and never calculated from dates, because one wrong clock would make a new copy look years
 old. A day counts if this machine is in step with the school and the log has an entry from that day. Nothing
@@ -22,13 +23,15 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from lms_desktop.node.backup.locked_drafts import read_locked_draft_authors
+from lms_desktop.node.backup.locked_drafts import read_locked_draft_keys
 from lms_desktop.node.backup.waiting import read_unreviewed
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
 from lms_desktop.node.outbox import outbox_db
+from lms_desktop.node.outbox.orphan_reader import RESTORED_KEYS_SUFFIX, ArchivedKeys, write_restored_keys
 from lms_desktop.node.recovery.archive import (
+    ARCHIVE_PREFIX,
     EVIDENCE_PREFIX,
     UNUSED_IMAGE_PREFIX,
     archive_folders,
@@ -48,6 +51,7 @@ KEPT_DAYS: Final = 30
 """A repair can be undone for this long."""
 AGES_FILE: Final = "set-aside.json"
 CHECK_INTERVAL_S: Final = 5.0
+DRAFT_KEYS_FOLDER: Final = f"{ARCHIVE_PREFIX}-draft-keys"
 _DELETING_FOLDER: Final = "expired"
 _log = logging.getLogger(__name__)
 
@@ -130,10 +134,16 @@ def expire_copies(folder: Path, cluster: ClusterInfo, day: int, erasures: Erasur
     """
     filesystem.remove_folder(folder / _DELETING_FOLDER, ignore_errors=True)  # left by a power cut
     ages = _count_day(folder, cluster, day, erasures)
-    due = [path for path, age in ages.items() if age >= KEPT_DAYS]
+    keys_folder = folder / DRAFT_KEYS_FOLDER
+    due = [path for path, age in ages.items() if age >= KEPT_DAYS or path == keys_folder]
     # The archives are judged together, because a lost change can depend on one in another archive.
     archives = archive_folders(folder)
-    has_work = any(path in archives for path in due) and _archives_may_have_work(folder, cluster)
+    has_work = False
+    if any(path in archives for path in due):
+        has_work, draft_keys = _find_archived_work(folder, cluster)
+        if draft_keys and not has_work:
+            _keep_only(keys_folder, draft_keys)
+            due = [path for path in due if path != keys_folder]
     for path in due:
         may_have_work = has_work if path in archives else not _has_only_log(path)
         is_repairing = filesystem.exists(folder / STAGING_FOLDER)
@@ -178,18 +188,24 @@ def _has_only_log(path: Path) -> bool:
     return database.LEDGER_FILE in path.name or path.name.startswith((EVIDENCE_PREFIX, UNUSED_IMAGE_PREFIX))
 
 
-def _archives_may_have_work(folder: Path, cluster: ClusterInfo) -> bool:
-    """Return whether an archive has a change that awaits review, unlocks a draft, or cannot be read."""
+def _find_archived_work(folder: Path, cluster: ClusterInfo) -> tuple[bool, set[ArchivedKeys]]:
+    """Return whether an archive has unreviewed work or cannot be read, and the keys of locked drafts."""
     damage: list[ArchiveDamage] = []
     with_every_epoch = replace(cluster, epoch=MAX_NUMBER)
     with closing(database.connect_reader(folder / database.LEDGER_FILE)) as db:
         has_unreviewed = any(read_unreviewed(folder, with_every_epoch, db, damage.append))
-        if has_unreviewed or any(read_locked_draft_authors(folder, cluster, db, damage.append)):
-            return True
+        draft_keys = set(read_locked_draft_keys(folder, cluster, db, damage.append))
     has_damaged_outbox = any(
         database.list_quarantined(archive / outbox_db.FILE_NAME) for archive in archive_folders(folder)
     )
-    return bool(damage) or has_damaged_outbox
+    return has_unreviewed or bool(damage) or has_damaged_outbox, draft_keys
+
+
+def _keep_only(keys_folder: Path, draft_keys: set[ArchivedKeys]) -> None:
+    needed = {write_restored_keys(keys_folder, keys) for keys in draft_keys}
+    for path in filesystem.list_matching(keys_folder, f"*{RESTORED_KEYS_SUFFIX}"):
+        if path not in needed:
+            filesystem.remove(path)
 
 
 def _delete(folder: Path, path: Path) -> None:

@@ -33,7 +33,7 @@ ATTENDANCE_TRACE = N_("Their attendance marks, which stay encrypted and appear n
 COPIES = (
     N_("Receipts and files saved outside the app."),
     N_("Existing backups, year archives and disk images. Delete them, or erase again after a restore."),
-    N_("Records set aside by a repair or damage, while they hold unsent work or drafts, or are unreadable."),
+    N_("Records set aside by a repair or damage, while they hold unsent work or are unreadable."),
 )
 OVERRIDES_NOTICE = N_(
     "Reasons for extensions and exemptions are private to course staff, so they are erased when one of "

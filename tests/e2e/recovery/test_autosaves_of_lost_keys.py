@@ -1,7 +1,6 @@
 """Going back to a date discards the keys that a student has had since, but not her unsubmitted work."""
 
 import sqlite3
-import zipfile
 from contextlib import ExitStack, closing
 from pathlib import Path
 
@@ -18,8 +17,6 @@ from lms_desktop.client.recovery.lost_autosaves import list_lost_autosaves
 from lms_desktop.client.recovery.unsent_work import UnsentWork
 from lms_desktop.client.session import Session
 from lms_desktop.client.signin import signin
-from lms_desktop.doctor.local_checks import check_locked_drafts
-from lms_desktop.doctor.report import export_diagnostics
 from lms_desktop.node.latest_values.store import store_path
 from lms_desktop.node.recovery.archive import archive_folders
 from lms_desktop.node.recovery.expiry import expire_copies, read_erasures
@@ -173,9 +170,7 @@ async def test_a_damaged_locked_draft_makes_a_backup_incomplete(classroom, tmp_p
 
 
 @async_test
-async def test_the_earlier_records_outlast_an_unrelated_erasure_until_she_discards_her_draft(
-    classroom, tmp_path
-):
+async def test_only_the_keys_of_her_locked_draft_outlast_an_unrelated_erasure(classroom, tmp_path):
     room = classroom
     (node,) = room.school.nodes
     yusuf = room.students[1].person.number
@@ -203,17 +198,14 @@ async def test_the_earlier_records_outlast_an_unrelated_erasure_until_she_discar
     content = await erasure.find_personal_content(admin, person=yusuf)
     await erasure.erase(admin, entries=content.own, reason="He has left", person=yusuf)
     await eventually(expire)
+    kept = [path for archive in archive_folders(node.data) for path in archive.iterdir()]
+    assert [path.name.partition("-")[0] for path in kept] == [str(student.person.number)]
+    expire()
     assert await open_earlier_keys(student, discarded)
     assert await list_lost_autosaves(student)
-    (finding,) = check_locked_drafts(node.data)
-    assert finding.what.endswith(f": {student.person.name}.")
-    export_diagnostics([finding], node.data, tmp_path / "support.zip")
-    with zipfile.ZipFile(tmp_path / "support.zip") as bundle:
-        assert not any(student.person.name.encode() in bundle.read(name) for name in bundle.namelist())
 
     await discard_all(student)
     assert not await list_lost_autosaves(student)
-    assert check_locked_drafts(node.data) == []
     expire()
     assert archive_folders(node.data) == []
 
