@@ -48,6 +48,7 @@ from lms_desktop.client.workspaces.state import (
 from lms_desktop.client.workspaces.submitted import read_newer_files
 from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import _
+from lms_desktop.school.audit.audit import LastErasureRow
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.school.records import blob_file_key
 from lms_desktop.school.workspaces.workspaces import Dot, WorkspaceCheckpoint
@@ -127,6 +128,7 @@ class Workspace:
         self._on_node: set[bytes | None] = set()
         self._needs_checkpoint = False
         self._checkpoint_due = 0.0
+        self._erasure_stamp = 0  # The folder has nothing that an erasure up to this log index covers.
 
     @property
     def unsynced(self) -> dict[str, str]:
@@ -281,6 +283,7 @@ class Workspace:
     async def _resume_local_state(self) -> None:
         session = self.session
         local = await session.local_autosaves.load(self._draft, LocalWorkspace)
+        stamp = await session.erasure_stamp()
         erasure = await own_erasure(session)
         is_erased = local is not None and erasure.covers(local.state.time, local.erasure_stamp)
         await asyncio.to_thread(self._load, None if is_erased else local)
@@ -289,20 +292,54 @@ class Workspace:
             self._unrecorded_marks = self._local_marks.difference(local.state.run_marks if local else ())
         else:
             await self._store_marks()
-        if local and is_erased:  # Files that have changed since the erasure count as new.
-            await session.local_autosaves.delete(self._unwritten)
-            for file in local.state.files:
-                await asyncio.to_thread(self.folder.remove, file.entry)
-            # The state lacks the edits that were made while the node was stopped. Only their times tell, and
-            # only the first time, because a file that is copied in later can have an old time too.
-            if local.erasure_stamp < erasure.mark:
-                erased_at = (erasure.timestamp - (await session.status()).ahead_ms) / 1000
-                await asyncio.to_thread(self.folder.remove_saved_before, self.row.content, erased_at)
+        if local and is_erased:
+            await self._remove_erased_files(local.state.files, local.erasure_stamp, erasure)
+        self._erasure_stamp = stamp
         if self._needs_checkpoint:  # A power cut, or the next user, may have overwritten these files.
             with contextlib.suppress(ClientError):
                 await storage.fetch_files(session, self.state)
                 await storage.save_checkpoint(session, self.row, self.state)
                 self._needs_checkpoint = False
+
+    async def _remove_erased_files(
+        self, files: Sequence[WorkspaceFile], stamp: int, erasure: LastErasureRow
+    ) -> None:
+        """Files that have changed since the erasure count as new. `stamp` is that of the files' state."""
+        await self.session.local_autosaves.delete(self._unwritten)
+        for file in files:
+            await asyncio.to_thread(self.folder.remove, file.entry)
+        # The state lacks the edits that were made while the node was stopped. Only their times tell, and
+        # only the first time, because a file that is copied in later can have an old time too.
+        if stamp < erasure.mark:
+            erased_at = (erasure.timestamp - (await self.session.status()).ahead_ms) / 1000
+            await asyncio.to_thread(self.folder.remove_saved_before, self.row.content, erased_at)
+
+    async def _drop_if_erased(self) -> bool:
+        """Start afresh and return True if the student's data has been erased while the folder was open.
+
+        Otherwise her next change would send all the erased files again.
+        """
+        stamp = await self.session.erasure_stamp()
+        if stamp <= self._erasure_stamp:  # It is lower while the node downloads the log again.
+            return False
+        erasure = await own_erasure(self.session)
+        if erasure.mark <= self._erasure_stamp:
+            self._erasure_stamp = stamp
+            return False
+        # An offline computer learns of an erasure late, and what she has written since then is new.
+        earlier = [file for file in self.state.files if file.time <= erasure.timestamp]
+        await self._remove_erased_files(earlier, self._erasure_stamp, erasure)
+        await asyncio.to_thread(self.folder.remove_empty_folders, self.state.all_folders)
+        await asyncio.to_thread(working_copies.mark_stored, self.folder.path, {})
+        self.state = WorkspaceState()
+        self.is_durable = True
+        self._needs_checkpoint = False
+        self._stored = {}
+        for known in (self._on_disk, self._folders_on_disk, self._on_node, self._unrecorded_marks):
+            known.clear()
+        self._erasure_stamp = max(stamp, erasure.mark)
+        await self._save_locally(is_stored=True)
+        return True
 
     async def _merge(self, states: Sequence[WorkspaceState]) -> WorkspaceState:
         """Return `state` with whatever is new in `states`, and with the key of this folder."""
@@ -452,7 +489,7 @@ class Workspace:
             self._needs_checkpoint = not saved.is_stored
 
     async def _save_locally(self, *, is_stored: bool) -> None:
-        local = LocalWorkspace(self.state, is_stored, await self.session.erasure_stamp())
+        local = LocalWorkspace(self.state, is_stored, self._erasure_stamp)
         with contextlib.suppress(FileWriteError):  # An outdated base causes a needless conflict at worst.
             await self.session.local_autosaves.save(self._draft, local)
             await self._store_marks()
@@ -475,7 +512,10 @@ class Workspace:
         files = self.state.by_name
         noticed = self._changes_noticed
         listing = await asyncio.to_thread(self.folder.scan, self.row.content, files, self.written_by_runs)
-        self.listing = listing
+        self.listing = listing  # first, so that changes are listed as unsynced even if the node is down
+        if await self._drop_if_erased():
+            await self._record_changes(saved_at)
+            return
         if files and not listing.files:  # The folder was wiped, which must not wipe it on other computers.
             self._on_disk.clear()
             self._folders_on_disk.clear()

@@ -38,6 +38,7 @@ from lms_desktop.system.unsent_markers import list_markers
 from tests.e2e.workspaces.computers import STARTER, set_up_computers, unpublish
 from tests.support.async_tests import async_test
 from tests.support.courses.workspaces import contents, save, write
+from tests.support.grades.graders import submit_source
 from tests.support.people.staff import add_colleague
 from tests.support.polling import eventually
 from tests.support.unsent_work import (
@@ -260,6 +261,31 @@ async def test_an_erasure_covers_the_edits_that_a_stopped_service_never_saw(comp
     await erasure.erase(room.admin, entries=content.own, reason="Asked", person=student)
     await return_to_desk(computers)
     assert contents(await computers.open("2")) == STARTER | {"later.py": "Written after the erasure"}
+
+
+@async_test
+async def test_only_her_own_erasure_empties_her_open_workspace(computers):
+    room = computers.room
+    workspace = await computers.open("1")
+    await submit_source(room.students[1], room.assignment, "essay.txt", "An essay")
+    write(workspace.folder.path, {"main.py": TYPED, "new.py": TYPED})
+    await workspace.sync(checkpoint=True)
+
+    async def erase(student):
+        content = await erasure.find_personal_content(room.admin, person=student)
+        await erasure.erase(room.admin, entries=content.own, reason="Asked", person=student)
+
+    await erase(room.students[1].person.number)
+    await workspace.sync()
+    assert contents(workspace)["new.py"] == TYPED
+
+    await erase(workspace.session.person.number)
+    later = {"later.py": "Written after the erasure"}
+    (path,) = write(workspace.folder.path, later)
+    os.utime(path, (time.time() + 600,) * 2)
+    await workspace.sync(checkpoint=True)
+    assert contents(workspace) == later
+    assert contents(await computers.open("2")) == STARTER | later
 
 
 @async_test
