@@ -1,4 +1,4 @@
-"""Finds and blanks the GPS position in a photo's Exif and XMP metadata, without decoding the photo.
+"""Finds and blanks the GPS position in the metadata of a photo or a video, without decoding it.
 
 A browser drops the metadata of an image that it encodes again, but only Safari decodes HEIC. Blanking changes
 no offset, so it needs no knowledge of the container. Exif is a TIFF structure (TIFF 6.0, section 2).
@@ -16,8 +16,10 @@ from typing import Final
 _EXIF_START: Final = re.compile(rb"(?:\A|Exif\0\0|\0\0\0\0|eXIf|EXIF....)\Z", re.DOTALL)
 _TIFF_HEADERS: Final = {b"II*\0": "<", b"MM\0*": ">"}
 _XMP_POSITION: Final = re.compile(rb""":G(?:PS|ps)(?:Latitude|Longitude)(?:=["']|>)([-+\d][^"'<]{0,40})""")
-# ISO 6709, as in the video that a motion photo contains.
+# ISO 6709, as in a phone's video, or in the one that a motion photo contains.
 _VIDEO_POSITION: Final = re.compile(rb"[-+]\d\d\.\d{3,20}[-+]\d{3}\.\d{3,20}")
+# The location box of 3GPP TS 26.244, after its size. FFmpeg writes it into MP4 files too.
+_LOCATION_BOX: Final = re.compile(rb"loci(?<=\x00\x00..loci)\0\0\0\0", re.DOTALL)
 _PNG_SIGNATURE: Final = b"\x89PNG\r\n\x1a\n"
 _PNG_TEXT_TYPES: Final = (b"tEXt", b"zTXt", b"iTXt")
 _PNG_BLANK_TYPE: Final = b"blNk"
@@ -49,6 +51,10 @@ def _blank_metadata(data: bytes) -> bytearray:
         blanked[match.start(1) : match.end(1)] = b" " * len(match[1])
     for match in _VIDEO_POSITION.finditer(data):
         blanked[match.start() : match.end()] = re.sub(rb"\d", b"0", match[0])
+    for match in _LOCATION_BOX.finditer(data):
+        size = int.from_bytes(data[match.start() - 4 : match.start()])
+        blanked[match.start() : match.start() + 4] = b"free"  # a box that players skip
+        _zero(blanked, match.start() + 4, max(size - 8, 0))
     return blanked
 
 

@@ -436,7 +436,8 @@ class SelectionStore:
         selected = replace(selected, keeps_name=_breaks_requirement(file.name, f"01_{file.name}", required))
         contents = {f"{selected.id}/original": file.data}
         has_image_name = file_type(file.name) is FileType.IMAGE
-        if not (has_image_name or image_format(file.data)):  # A photo can be "a.jfif", "a.dng" or just "a".
+        # A photo can be "a.jfif", "a.dng" or just "a".
+        if not (has_image_name or image_format(file.data) or file_type(file.name) is FileType.MEDIA):
             return selected, contents
         media_type = reduced_type(file.name)
         image = await self._photos.reduce(file.data, media_type, 0) if has_image_name else None

@@ -261,6 +261,22 @@ async def test_a_photo_loses_its_location_whatever_its_name(classroom: Classroom
 
 
 @async_test
+async def test_a_video_loses_its_location(classroom: Classroom) -> None:
+    def video(position: bytes, location_box: bytes) -> bytes:
+        boxes = b"\0\0\0\x1e\xa9xyz\0\x12\x15\xc7" + position + b"\0\0\0\x1c" + location_box
+        return b"\0\0\0\x10ftypmp42\0\0\0\0" + boxes + b"\0\0\0\x0emdatframes"
+
+    located = video(b"+48.8583+002.2945/", b"loci\0\0\0\0\x15\xc7\0\0" + b"\0\x30\xdb\xb9" * 3)
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        await (tab := Tab(app)).open(f"assignment/{classroom.assignment}")
+        shown = await tab.choose(ChosenFile("VID_1.mp4", located))
+        await tab.press("Submit", note="")
+        unlocated = video(b"+00.0000+000.0000/", b"free" + bytes(20))
+        assert await phone.submitted() == [[ChosenFile("VID_1.mp4", unlocated)]]
+        assert "sent without its location" in shown
+
+
+@async_test
 async def test_opening_the_last_version_adds_none_of_its_images_to_its_pdf(
     classroom: Classroom, tmp_path: Path
 ) -> None:

@@ -124,6 +124,9 @@ def _file_row(selection: StoredSelection, file: SelectedFile) -> Element:
         note = _("The images are added after its last page.")
     elif not file.original.file.size:
         note = _(EMPTY_FILE)
+    elif file.unlocated and file_type(file.name) is FileType.MEDIA:
+        is_original = selection.format is PhotoFormat.ORIGINAL
+        note = _("It is sent with its location.") if is_original else _("It is sent without its location.")
     elif file.unlocated and selection.format is not PhotoFormat.ORIGINAL:
         note = _(
             "This browser cannot open this image. It is sent in a file of its own, without its location."
