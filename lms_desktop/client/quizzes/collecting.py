@@ -128,6 +128,17 @@ class AttemptHistory:
                 return True
         return False
 
+    @property
+    def awaits_choice(self) -> bool:
+        """Whether it `needs_choice`, and staff have not chosen a version since the last one arrived."""
+        if not self.needs_choice:
+            return False
+        leading, *others = self.versions
+        chosen = leading.submission
+        if chosen is None or not chosen.is_collected or chosen.replaces is None:  # See `choose_version`.
+            return True
+        return any(other.received > chosen.timestamp for other in others)
+
     def responses(self, version: AttemptVersion) -> tuple[Response, ...]:
         """Return the answers that are scored if this version counts: its own, then those that fill blanks."""
         others = [other for part in self.replaced for other in part.versions]

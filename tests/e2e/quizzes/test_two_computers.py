@@ -137,6 +137,23 @@ async def test_two_answers_to_one_question_are_one_try_and_staff_choose(classroo
 
 
 @async_test
+async def test_a_choice_settles_only_the_versions_that_had_arrived(classroom: Classroom) -> None:
+    staff, mia = classroom.instructor, classroom.students[0]
+    quiz = await publish(classroom)
+    first, second = await fork(mia, quiz)
+    third = await resume_attempt(mia, quiz.assignment)
+    await write(first, "yes")
+    await write(second, "no")
+    await submit(mia, second)
+    history = await history_of(classroom, quiz)
+    assert history.awaits_choice
+    await choose_version(staff, quiz, history, history.versions[1])
+    assert not (await history_of(classroom, quiz)).awaits_choice
+    await write(third, "perhaps")
+    assert (await history_of(classroom, quiz)).awaits_choice
+
+
+@async_test
 async def test_changing_a_merged_answer_needs_no_choice_whichever_clock_is_ahead(
     classroom: Classroom,
 ) -> None:

@@ -51,6 +51,7 @@ from tests.support.quizzes.quiz_items import ITEMS, sample_quiz
 from tests.support.small_school.quizzes import seed_quizzes
 from tests.views.actor import Actor
 from tests.views.coursework.pages import switch_to
+from tests.views.gradebook_page import select
 from tests.views.quizzes.results_page import answer, confirm, mias_row, previewed, released_points
 from tests.views.school import open_session
 
@@ -440,7 +441,9 @@ def test_reopened_attempt_continues_with_its_answers(omar: Actor, mia: Session, 
 
 
 @pytest.mark.slow
-def test_release_leaves_out_a_student_whose_computers_disagree(omar: Actor, mia: Session) -> None:
+def test_release_leaves_out_a_student_whose_computers_disagree_until_staff_choose(
+    omar: Actor, mia: Session
+) -> None:
     quiz = publish(omar, "short_answer")
     first = omar.run(start_attempt(mia, quiz.assignment))
     second = omar.run(resume_attempt(mia, quiz.assignment))
@@ -450,6 +453,23 @@ def test_release_leaves_out_a_student_whose_computers_disagree(omar: Actor, mia:
     omar.press("monitor.release")
     omar.wait_for_text("which version should count for Mia")
     assert omar.dialog("release").submit_button.text() == "&Release 0 grades"
+    omar.press("release.cancel")
+
+    def release_from_gradebook() -> str:
+        omar.window.shell.navigate(Route("gradebook", quiz.course))
+        omar.settle()
+        select(omar, quiz.title)
+        omar.press("gradebook.release")
+        text = omar.dialog("release").submit_button.text()
+        omar.press("release.cancel")
+        return text
+
+    assert release_from_gradebook() == "&Release 0 grades"
+    staff = omar.window.session
+    (history,) = omar.run(collecting.load_attempt_histories(staff, quiz))
+    omar.run(collecting.choose_version(staff, quiz, history, history.versions[1]))
+    omar.run(QuizScorer(staff, quiz.assignment).finish())
+    assert release_from_gradebook() == "&Release 1 grade"
 
 
 def test_staff_choose_between_forked_versions_and_marks_follow(omar: Actor, mia: Session) -> None:
