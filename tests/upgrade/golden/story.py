@@ -6,6 +6,7 @@ Due dates are in the past or absent wherever they count, so that grades do not d
 import json
 from contextlib import closing, suppress
 from datetime import timedelta
+from hashlib import sha256
 from io import BytesIO
 from pathlib import Path
 
@@ -96,6 +97,7 @@ from lms_desktop.client.session import CommandRef, Role, Session
 from lms_desktop.client.submissions import claims, receipts, student_assignment, submit, working_copies
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
 from lms_desktop.client.submissions.partners import name_partner
+from lms_desktop.client.submissions.run_marks import content_mark
 from lms_desktop.client.tutor import tutor_settings
 from lms_desktop.client.workspaces.collecting import collect_work, preview_collection
 from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC
@@ -152,6 +154,7 @@ from lms_desktop.school.year_archives import (
 from lms_desktop.trust.devices import DeviceKey
 from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.primitives import EncryptionKey, SigningKey, random_bytes
+from lms_desktop.trust.receipts import FileEntry
 from lms_desktop.trust.tutor_messages import (
     AnswerStatus,
     DialogueTurn,
@@ -172,7 +175,7 @@ from tests.support.courses.attendance import mark_lesson
 from tests.support.courses.course_items import add_material, archive_assignment, archive_material
 from tests.support.courses.discussions import topic_content
 from tests.support.courses.lessons import answer_poll, count_poll, illustrated_question, start_round
-from tests.support.grades.partners import submit_pair_work
+from tests.support.grades.partners import PairWork, submit_pair_work
 from tests.support.grades.report_cards import add_tutor_group, issue_all, release_all
 from tests.support.paper.piles import RUN, add_scans, print_copies, read_as
 from tests.support.paper.quiz_scripts import decide, give_points, publish_on_paper, scan_script
@@ -421,11 +424,27 @@ class Story:
     async def _work_in_a_pair(self) -> None:
         folder = self.file("poster.txt").parent
         work = await submit_pair_work(self.staff, self.course, self.mia, self.yusuf.person.number, folder)
+        if self.mia.rules_version >= 4:
+            await self._resubmit_with_output(work)
         await name_partner(self.mia, assignment=work.assignment, student=work.partner)
         await work.confirm()
         await work.annotate("Which way?")
         await work.grade(work.submitter, 800)
         await work.release()
+
+    async def _resubmit_with_output(self, work: PairWork) -> None:
+        """The team's record then says which file a run wrote."""
+        files = {"poster.txt": b"Light bends.", "scores.txt": b"7"}
+        item = await submit.submit_contents(
+            self.mia,
+            work.assignment,
+            work.submitter,
+            [(FileEntry(name, len(data), sha256(data).digest()), data) for name, data in files.items()],
+            saved_at=await self.mia.now_ms(),
+            replaces=(await work.row(work.submitter)).submission,
+            run_marks=[content_mark("scores.txt", files["scores.txt"])],
+        )
+        await self.mia.wait_for_outcome(item, "")
 
     async def _accept_held_work(self, now: int) -> None:
         content = replace(self._assignment("Closed"), opens=now - 2 * DAY, due=now - DAY, closes=now - DAY)
