@@ -215,6 +215,12 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
         return self.has_rubric and has_total and any(score in self.outdated_scores for score in grade.scores)
 
     @property
+    def has_released_automatic_score(self) -> bool:
+        """Whether the student sees a score from the autograder. It stays when the tests change."""
+        scores = self.released_grade.scores if self.released_grade else ()
+        return any(score.selection and score.selection.automatic for score in scores)
+
+    @property
     def has_score_of_deleted_tests(self) -> bool:
         """Whether the draft's points come from earlier tests, and no rubric is left to replace them in."""
         assessment = self.saved_grade.rubric if self.saved_grade else None

@@ -13,7 +13,7 @@ from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
 from lms_desktop.client.grading.quizzes.script_questions import count_progress
 from lms_desktop.client.grading.release.automatic_release import set_automatic_release
-from lms_desktop.client.grading.release.grade_release import preview_release
+from lms_desktop.client.grading.release.grade_release import find_withheld, preview_release
 from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.tutor.first_tries import FirstTries
 from lms_desktop.i18n import N_, _, ngettext
@@ -169,12 +169,14 @@ class QuizResultTabs:
 
     async def _show_counts(self, results: QuizResults, totals: Mapping[int, int | None]) -> None:
         rows = results.grading_list.rows
-        drafts = sum(
-            row.has_unreleased_changes and not (row.saved_grade and row.saved_grade.is_blank)
+        changed = {
+            row.student
             for row in rows
+            if row.has_unreleased_changes and not (row.saved_grade and row.saved_grade.is_blank)
             if totals.get(row.student, 0) is not None
-        )
-        self.release.setEnabled(drafts > 0)
+        }
+        self.release.setEnabled(bool(changed))
+        drafts = len(changed - find_withheld(results.grading_list))
         count = sum(row.is_listed for row in rows)
         if self._queues is None:
             text = _("{submitted} of {count} submitted  ·  {waiting} to grade  ·  {drafts} to release")

@@ -28,7 +28,7 @@ from lms_desktop.client.grading.grading_list import (
 )
 from lms_desktop.client.grading.offline.bulk_download import student_folder_name
 from lms_desktop.client.grading.partners import awaits_copy
-from lms_desktop.client.grading.release.grade_release import preview_release
+from lms_desktop.client.grading.release.grade_release import find_withheld, preview_release
 from lms_desktop.client.grading.rubrics.rubrics import redact_file_name
 from lms_desktop.client.statuses import awaits_marks
 from lms_desktop.client.submissions import claims as claims_api
@@ -387,13 +387,14 @@ class GradingPage(Page):
         drafts = [
             row for row in rows if row.has_unreleased_changes or row.has_autosave or awaits_copy(row, by_id)
         ]
+        withheld = find_withheld(grading_list)
         self._subtitle.setText(
             _summary_template(grading_list).format(
                 course_title=grading_list.course.content.title,
                 submitted=submitted,
                 count=len(rows),
                 waiting=ungraded,
-                drafts=sum(not row.is_partly_graded for row in drafts),
+                drafts=sum(not (row.is_partly_graded or row.student in withheld) for row in drafts),
             )
         )
         self._release_button.setEnabled(bool(drafts))

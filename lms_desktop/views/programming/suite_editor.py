@@ -27,7 +27,7 @@ from lms_desktop.client.grading.grade_drafts import save_rescored_drafts
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
 from lms_desktop.client.programming.running import ProgramRunner
 from lms_desktop.client.programming.suites import check_suite, load_suite, require_visible_files, save_suite
-from lms_desktop.i18n import N_, _
+from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.sandbox.autograder import describe_model_failures
 from lms_desktop.sandbox.folders import read_tests
@@ -433,14 +433,24 @@ class SuiteForm(QWidget):
             )
         result = await save_suite(session, suite, self._content, course=self._course, assignment=assignment)
         hint = ""
+        released = 0
         if self._is_published and not result.is_pending:
             grading_list = await save_rescored_drafts(session, assignment=assignment)
             if suite.has_tests and any(student.saved_grade for student in grading_list.rows):
                 hint = _("Autograde to update the existing grades.")
+            if suite.has_tests and suite != self._base:
+                released = sum(student.has_released_automatic_score for student in grading_list.rows)
         if failures:
             hint = describe_model_failures(failures)
         text = _("Tests saved, waiting to sync") if result.is_pending else _("Tests saved")
         self.messages.success(text, hint=hint)
+        if released:
+            warning = ngettext(
+                "{n} released grade for “{title}” comes from the earlier tests. Autograde and release again.",
+                "{n} released grades for “{title}” come from the earlier tests. Autograde and release again.",
+                released,
+            ).format(n=released, title=self._content.title)
+            self._context.messages.warning(warning, source=warning)  # It stays until it is dismissed.
 
 
 def _exact_text(edit: QPlainTextEdit) -> str:

@@ -5,13 +5,16 @@ from unittest.mock import AsyncMock
 import pytest
 
 from lms_desktop.assessment.code_tests import CodeTestSuite
+from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import choose_version, load_grading_list
+from lms_desktop.client.grading.release.grade_release import find_withheld, preview_release, release_grades
 from lms_desktop.client.grading.release.regrading import regrade
 from lms_desktop.client.programming.autograding import AutogradeState
 from lms_desktop.client.programming.suites import save_suite
+from lms_desktop.school.deadlines import HOUR
 from tests.e2e.lab import Classroom
 from tests.support.async_tests import async_test
 from tests.support.grades.autograding import (
@@ -22,7 +25,9 @@ from tests.support.grades.autograding import (
     score_with_a_wrong_test,
 )
 from tests.support.grades.gradebook import edit
+from tests.support.grades.graders import submit_source
 from tests.support.grades.partners import PairWork
+from tests.support.grades.versions import load_row, save, submit_from_unsynced_computer
 
 
 async def outcome(room: Classroom, index: int = 0) -> int | str | None:
@@ -60,7 +65,10 @@ async def test_score_is_withheld_from_a_change_of_the_tests_until_the_next_run(
     still_wrong = await expect(classroom, "25")
     await enter(classroom, 0, "An edit of the feedback does not renew the score.")
     assert await outcome(classroom) == WITHHELD
+    grading_list = await load_grading_list(classroom.instructor, assignment=classroom.assignment)
+    assert find_withheld(grading_list) == {classroom.students[0].person.number}
     await autograde(classroom, still_wrong)
+    assert not find_withheld(await load_grading_list(classroom.instructor, assignment=classroom.assignment))
     assert await outcome(classroom) == 0, "the same score, but from the new tests"
     assert await autograde(classroom, await expect(classroom, "42")) is AutogradeState.SAVED
     assert await outcome(classroom) == 2000
@@ -112,6 +120,33 @@ async def test_score_of_deleted_tests_is_released_only_by_hand(classroom: Classr
     await enter(classroom, 1500)
     line = await release_line(classroom)
     assert (line.will_release, line.needs_check, line.reason) == (True, False, "")
+
+
+@async_test
+async def test_neither_an_erased_score_nor_its_choice_of_version_affects_later_work(
+    classroom: Classroom,
+) -> None:
+    omar, mia = classroom.instructor, classroom.students[0].person.number
+    await score_with_a_wrong_test(classroom)
+    (graded,) = (await load_row(classroom)).versions
+    await submit_from_unsynced_computer(classroom, graded.queued_at - HOUR)
+    await save(omar, choose_version(await load_row(classroom), graded.submission), 0)
+    await expect(classroom, "42")
+    row = await load_row(classroom)
+    assert row.outdated_scores[0].selection.tests
+    assert row.declined_submission == graded.submission
+
+    content = await erasure.find_personal_content(classroom.admin, person=mia)
+    await erasure.erase(classroom.admin, entries=content.own, reason="Asked", person=mia)
+    line = await release_line(classroom)
+    assert not (line.row.saved_grade and line.row.saved_grade.scores)
+    assert (line.will_release, line.row.outdated_scores, line.row.version_doubt) == (False, (), None)
+
+    await submit_source(classroom.students[0], classroom.assignment, "main.py", "print(42)")
+    row = await load_row(classroom)
+    assert row.version_to_grade == row.current_version != graded
+    await save(omar, choose_version(row, row.current_submission), 1500)
+    assert await outcome(classroom) == 1500
 
 
 async def confirm_team(room: Classroom) -> None:

@@ -38,6 +38,8 @@ from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import has_blob, submit_file
 from tests.support.files.programs import write_files
+from tests.support.grades.autograding import expect, score_with_a_wrong_test
+from tests.support.grades.gradebook import release
 from tests.support.polling import eventually
 from tests.support.small_school.programming import seed_programming
 from tests.views.accessibility import find_label_problems
@@ -195,6 +197,23 @@ def test_autograding_fills_drafts_and_replaces_automatic_scores(grader: Actor, a
     grader.wait_for_text("Submissions scored: 2 of 3")
     assert points() == [600, 1000, None]
     assert not any(row.released for row in grading_list().rows)
+
+
+def test_changing_the_tests_points_out_the_scores_that_they_no_longer_support(grader, scenario) -> None:
+    room = scenario.classroom
+    grader.run(score_with_a_wrong_test(room))
+    grader.run(release(room, room.assignment))
+    open_tests(grader)
+    grader.type("suite.expected", "42")
+    grader.press("suite.ok")
+    grader.wait_for_text("1 released grade for")
+
+
+def test_a_withheld_grade_is_not_counted_as_one_to_release(grader: Actor, scenario) -> None:
+    grader.run(score_with_a_wrong_test(scenario.classroom))
+    grader.wait_for_text("1 to release")
+    grader.run(expect(scenario.classroom, "42"))
+    grader.wait_for_text("0 to release")
 
 
 def test_a_tie_at_a_limit_is_left_to_staff_without_a_score(
