@@ -127,7 +127,7 @@ async def _clean_item(session: Session, item: _Item, suspects: Sequence[FileEntr
     if (await load_marks(session, item.course, [plan_id])).get(plan_id) is StaffOnly.HIDDEN_CONTENT:
         return _ItemCheck(manifest, has_hidden_content=False)  # Publishing it was her choice.
     included = await load_included(session, item.course, {file.sha256 for file in suspects})
-    undecided = [file for file in suspects if file.sha256 not in included]
+    undecided = tuple(file for file in suspects if file.sha256 not in included)
     stored = get_stored_files(session, item.content)
     folder = session.private_dir / f"stored-{new_plan_id()}"
     try:
