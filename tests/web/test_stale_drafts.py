@@ -7,7 +7,7 @@ from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.trust.receipts import FileReceipt
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import part
-from lms_desktop.web.screens import shell
+from lms_desktop.web.screens import device, draft, shell
 from lms_desktop.web.uploads import ChosenFile
 from tests.e2e.lab import Classroom, submit_file
 from tests.support.async_tests import async_test
@@ -184,3 +184,18 @@ async def test_files_sent_without_their_form_replace_no_version_unseen(
         await go_online(phone, app)
 
         assert "had not seen" in (await failure(app)).error
+
+
+@async_test
+async def test_a_version_that_is_opened_from_an_outdated_form_is_no_draft(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    work = await add_essay(classroom)
+    await submit_at_school(classroom.students[0], work, "Reefs", tmp_path)
+    form = {"assignment": str(work), "title": "Essay", "pdf_name": "", "rules": "", "last": ""}
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        await draft.reuse(app, has_box=True, takes_files=False, **form)
+        await go_offline(phone, app)
+        await (await app.answers.open(work)).flush()
+
+        assert await device.list_unsent(app) is None

@@ -166,7 +166,7 @@ async def show(app: App) -> Element:
             h("p", advice, " ", _("On an iPhone or iPad, it then needs a new pairing link from school.")),
             not is_local_time(now_ms(), session.zone) and h("p.muted", zone_note),
         ),
-        part("shell.unsent", "uploads"),
+        part("shell.unsent", "uploads", "answer"),
         sign_out_card(),
         leftovers_part(),
         subtitle=session.school,

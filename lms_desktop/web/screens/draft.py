@@ -5,6 +5,7 @@ that the student removes stays removed.
 """
 
 import contextlib
+import hashlib
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple, Self
@@ -201,7 +202,9 @@ async def reuse(  # noqa: PLR0913 - the page passes each argument by name
                 int(assignment), title, pdf_name, work.files, required_files(rules), restores=True
             )
         old = await app.selections.load_base(int(assignment)) or DraftBase()
-        await app.selections.save_base(int(assignment), DraftBase(version.time, version.answer, work.note))
+        # The form can be older than the version that was fetched.
+        digest = hashlib.sha256(work.text.encode()).digest() if work.text else version.answer
+        await app.selections.save_base(int(assignment), DraftBase(version.time, digest, work.note))
     if has_box:
         if not answer.autosave.answer.text:
             answer.autosave.edit(work.text)

@@ -161,7 +161,7 @@ async def show(app: App) -> Element:
     count = count_new_items(sum(map(len, (changed, ready, messages, topics, grades, unread))))
     earlier = rows(_("Announcements"), announcement_rows(session, (item for item in recent if not item.new)))
     more = link_button(_("All announcements"), link("announcements"), "comment")
-    problems = [_rejection(notice) for notice in notices], storable(part("shell.unsent", "uploads"))
+    problems = [_rejection(notice) for notice in notices], storable(part("shell.unsent", "uploads", "answer"))
     page = screen(
         _(TO_DO_HEADING),
         bool(news) and jump_button(count, "news", "corner"),

@@ -218,7 +218,7 @@ async def _local_work(app: App, route: str) -> Element | None:
         work = part("submission.leftovers", "uploads", assignment=key)
         text = part("discussions.saved_text", "uploads", assignment=key)
         return h("div.stack", work, text, part("assignment.kept_receipts", assignment=key))
-    return part("shell.unsent", "uploads")
+    return part("shell.unsent", "uploads", "answer")
 
 
 async def retry(app: App) -> Effect:
