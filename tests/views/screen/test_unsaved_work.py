@@ -69,7 +69,7 @@ WITHOUT_AUTOSAVE = {
     "OfferGradesDialog": "chooses who may read grades, which must be decided each time",
     "TeamDialog": "chooses who may read a submission, which must be decided each time",
     "WithdrawCardsDialog": "one choice from a list of reasons",
-    "ValidationDialog": "a temporary copy, which says that it is not kept",
+    "RoundDialog": "chooses the quiz to ask now",
     "_EraseDialog": "its subclasses save the reason",
 }
 

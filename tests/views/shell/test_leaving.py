@@ -26,7 +26,7 @@ NEVER_SYNCED = [
         *("FORM", "GRADE_FORM", "ATTENDANCE_SHEET", "SUBMISSION_NOTE", "DISCUSSION_POST", "TUTOR_QUESTION"),
         *("SELECTION", "PRACTICE_RESULTS", "RECEIPT", "CLAIM_NONCE", "READ_MARKS", "LAST_MESSAGE"),
         *("SCAN_IMPORT", "HIDDEN_NAMES", "UNFINISHED_COPY", "DISCARDED_WORK"),
-        *("RESTORE_NOTICE", "OLD_KEY_NOTICE"),
+        *("RESTORE_NOTICE", "OLD_KEY_NOTICE", "RUN_MARKS"),
     )
 ]
 """Input that waits for its author, and bookkeeping. Any other kind needs an entry in `unsent_work`."""
