@@ -12,6 +12,7 @@ from pathlib import Path
 from PIL import Image
 from playwright.async_api import Page, expect
 
+from lms_desktop.demo.school import ZONE
 from lms_desktop.demo.web import enable_home_access, start_gateway
 from lms_desktop.demo.week_six import WeekSixSchool
 from lms_desktop.resources import resource
@@ -54,9 +55,8 @@ async def main(folder: Path, output: Path) -> None:
         await school.ask_sample_questions()  # waits for the index
         with start_gateway(school) as url:
             _student, pairing = await enable_home_access(school, url)
-            async with open_phone(
-                folder / "profile", env={**os.environ, "XDG_DATA_HOME": str(folder)}
-            ) as phone:
+            environment = {**os.environ, "XDG_DATA_HOME": str(folder)}
+            async with open_phone(folder / "profile", env=environment, timezone_id=ZONE) as phone:
                 page = await phone.new_page()
                 await page.goto(pairing.url)
                 await capture(page, output)

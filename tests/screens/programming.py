@@ -13,6 +13,7 @@ from lms_desktop.views.programming.copy_route import copy_route
 from lms_desktop.views.programming.suite_editor import SuiteDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.widgets.notifications import ToastArea
 from tests.e2e.lab import submit_file
 from tests.support.courses.course_items import archive_assignment
 from tests.support.small_school.programming import seed_programming
@@ -32,7 +33,9 @@ async def programming_screens(camera: Camera, school: DemoSchool, window: AppWin
     capture, suite = camera.capture_dialog, SAMPLE_SUITE
     await capture("python-tests", window, SuiteDialog(page, grading_list.row, suite))
     await capture("python-autograde", window, AutogradeDialog(page, grading_list, suite))
-    route = copy_route(StudentSubmission(grading_list.rows[0].current_version), "test")
+    faulty = next(row for row in grading_list.rows if row.student == students[0].person.number)
+    route = copy_route(StudentSubmission(faulty.current_version), "test")
+    window.findChild(ToastArea).clear()  # of the earlier scenes
     await camera.capture_page("python-results", window, route)
     await camera.capture_page("new-program", window, Route("new_program", course))
     await archive_assignment(page.session, assignment=assignment)

@@ -17,6 +17,7 @@ from tests.e2e.lab import submit_file
 from tests.support.courses.course_items import archive_assignment
 from tests.support.courses.lessons import answer_poll, open_poll
 from tests.support.small_school.programming import seed_programming, start_workspace
+from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_session, open_window, sign_in
 
@@ -55,6 +56,7 @@ async def workspace_screens(camera: Camera, school: DemoSchool, window: AppWindo
     row = await get_assignment(staff, assignment)
     workspace, _reporter = current_page(student_window).context.workspaces.attend(row)
     await workspace.open()
+    student_window.findChild(QPushButton, "lesson_bar.hand").click()  # lowers it
     await camera.capture_page(
         "workspace", student_window, Route("assignment", assignment, TITLE, ASSIGNMENT_DETAILS)
     )
@@ -62,7 +64,11 @@ async def workspace_screens(camera: Camera, school: DemoSchool, window: AppWindo
     await camera.capture_dialog("workspace-files", student_window, WorkspaceFilesDialog(page, workspace))
     history = WorkspaceHistoryDialog(page, workspace, await workspace.history())
     await camera.capture_dialog("workspace-history", student_window, history)
-    await camera.capture_page("code-editor", student_window, Route("code", assignment, TITLE))
+    page.context.navigate(Route("code", assignment, TITLE))
+    await wait_for_render(student_window)
+    student_window.findChild(QPushButton, "code.test").click()
+    await wait_for_render(student_window)
+    camera.capture("code-editor", student_window)
     await student_window.shutdown()
     student_window.close()
     await archive_assignment(staff, assignment=assignment)
