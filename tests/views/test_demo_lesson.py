@@ -4,11 +4,13 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from PySide6.QtWidgets import QTextBrowser
 
 from lms_desktop.demo.launcher import tour
 from lms_desktop.demo.launcher.window import DemoLauncherWindow
 from lms_desktop.demo.week_six import WeekSixSchool
 from lms_desktop.sandbox.image import prepare_image
+from tests.views.barrier import wait_for_render
 from tests.views.controls import press
 from tests.views.runner import Runner, visible_text
 
@@ -36,6 +38,9 @@ def test_mia_runs_the_race_and_a_seated_class_answers_a_round_about_it(
     press(run, launcher, "tour.code")
     run.until(lambda: "mia" in launcher.windows and launcher.windows["mia"].is_signed_in)
     mia = launcher.windows["mia"]
+    run.until(lambda: not mia.tasks.running)
+    run(wait_for_render(mia))
+    assert mia.findChild(QTextBrowser, "code.page.rich").verticalScrollBar().value() == 0  # shows the rules
     press(run, mia, "code.run")
     run.until(lambda: tour.CODE in launcher.tour.done)
     assert "The program finished" in visible_text(mia)

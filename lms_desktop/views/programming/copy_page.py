@@ -98,7 +98,8 @@ class CopyPage(EditorPage):
         self.retitled.emit(row.content.title)
         view.setAccessibleName(row.content.title)
         view.update_content(render_content(row.content.text))
-        self.loaded.connect(lambda: QTimer.singleShot(0, view, lambda: view.scroll_to_example(example)))
+        if self._request.file:  # Otherwise the user has not been reading the page, and starts at its top.
+            self.loaded.connect(lambda: QTimer.singleShot(0, view, lambda: view.scroll_to_example(example)))
 
     async def _try(self, name: str) -> None:
         await self.source.show_file(name)
