@@ -22,9 +22,9 @@ from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.shell.catch_up import CatchUpBanner
-from lms_desktop.views.shell.event_loop import create_qt_classes
 from lms_desktop.views.shell.idle_timer import Countdown, IdleTimer, system_clocks
 from lms_desktop.views.shell.language import apply_language
+from lms_desktop.views.shell.preloading import preload_pages, preload_sign_in
 from lms_desktop.views.shell.working_copy_watcher import WorkingCopyWatcher
 from lms_desktop.views.signin.signin import LockView, PassphraseView, SignInView
 from lms_desktop.views.widgets.clipboard import clear_clipboard, clear_own_clipboard
@@ -72,12 +72,6 @@ QUIT_SETTLE_S = 60.0
 The app cannot check again later, as it does after a sign-out.
 """
 AUTO_SIGN_OUT_MINUTES = 15  # after a student's screen is locked
-PRELOADED_MODULES = (
-    "lms_desktop.client.signin.signin",
-    "lms_desktop.views.shell.shell",
-    "lms_desktop.views.dashboard.student",
-    "lms_desktop.views.dashboard.teaching",
-)
 
 
 def _describe_left_work(work: LocalWork, name: str) -> str:
@@ -207,10 +201,7 @@ class AppWindow(QWidget):
         self.tasks.start(self._preload_modules())
 
     async def _preload_modules(self) -> None:
-        """Import the modules needed after sign-in in a thread, while the user types."""
-        await create_qt_classes()
-        for name in PRELOADED_MODULES:
-            await asyncio.to_thread(import_module, name)
+        await preload_sign_in()
         self.copy_watcher.start()
 
     def _show_version_notice(self) -> None:
@@ -572,6 +563,12 @@ class AppWindow(QWidget):
         self._held_autosaves_timer.start()  # It goes on after the user has left.
         self.tasks.start(self._resume_local_work(session, self.shell), key="unfinished")
         self._link_school_account(self.shell)
+        self.tasks.start(
+            preload_pages(session.person.role, lambda: self.shell.page if self.shell else None),
+            key="preload",
+            # An update may have replaced the modules. Opening the page reports that, if the user needs it.
+            on_error=lambda error: isinstance(error, ImportError),
+        )
 
     def _link_school_account(self, shell: Shell) -> None:
         if self._school_sign_in is not None:
