@@ -3,6 +3,7 @@
 The tabs of quizzes and discussions are imported on first use, because importing stalls the window.
 """
 
+import asyncio
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
@@ -209,7 +210,7 @@ class CourseworkPage(Page):
             return
         if self._was_saved:
             self._needs_new_editor = True
-        self._show(work, course, data)
+        await self._show(work, course, data)
         if self.results is not None:
             await self.results.load()
             self._mark_primary_action()
@@ -236,7 +237,7 @@ class CourseworkPage(Page):
         runs = await load_print_runs(session, course=work.course, assignment=work.record)
         return self._scripts if runs else self._print
 
-    def _show(self, work: Coursework, course: CourseRow, data: EditorData | None) -> None:
+    async def _show(self, work: Coursework, course: CourseRow, data: EditorData | None) -> None:
         before = self.work
         self.work = work
         self.course_id = work.course
@@ -259,6 +260,8 @@ class CourseworkPage(Page):
             and work.row.content.kind.has_scripts != before.row.content.kind.has_scripts
         ):
             self._build_result_tabs(work)
+        if before is None and work.row is not None:
+            await asyncio.sleep(0)  # Building all tabs at once would stall the window. None is visible yet.
         editor = self.editor
         is_idle = editor is None or not (editor.has_changes or QApplication.activeModalWidget())
         if self._needs_new_editor or (is_idle and data != (editor and editor.data)):

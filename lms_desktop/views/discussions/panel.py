@@ -1,7 +1,7 @@
 """A topic's posts with the form for a new one, as students and staff see them."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Final
 
 from PySide6.QtCore import QEvent, QObject, Qt, QTimer
@@ -222,9 +222,11 @@ class DiscussionPanel(QWidget):
             discussion = await api.load_discussion(
                 self._session, assignment=self._assignment, only=only, page=page, containing=target
             )
+            states = self._list_card_states(discussion)
+            await self.posts.prepare(states)
             if (target, page, only) != (self._target, self._page, self.filter.currentData()):
                 return  # The user has moved on, which has started another load.
-            self._show(discussion, only)
+            self._show(discussion, states, only)
             self._target = 0
             self._page = discussion.page
         if target in self.posts.cards:
@@ -251,7 +253,7 @@ class DiscussionPanel(QWidget):
         if (scroll := find_ancestor(self, ScrollPage)) is not None:
             QTimer.singleShot(SCROLL_DELAY_MS, widget, lambda: scroll.ensureWidgetVisible(widget))
 
-    def _show(self, discussion: Discussion, only: PostFilter) -> None:
+    def _show(self, discussion: Discussion, states: Sequence[PostCardState], only: PostFilter) -> None:
         topic = discussion.topic
         if self.discussion is None or self.discussion.unsent != discussion.unsent:
             clear_layout(self._unsent)
@@ -262,7 +264,7 @@ class DiscussionPanel(QWidget):
         self._obstacle.set_message(discussion.obstacle)
         self.composer.setVisible(not discussion.obstacle)
         self._show_tools(discussion)
-        self._show_posts(discussion)
+        self._show_posts(discussion, states)
         self._empty.setText(_(_EMPTY_TEXTS[only]))
         self._empty.setVisible(not discussion.posts)
 
@@ -278,16 +280,17 @@ class DiscussionPanel(QWidget):
         for pager in self._pagers:
             pager.show_page(discussion.page, discussion.pages)
 
-    def _show_posts(self, discussion: Discussion) -> None:
+    def _list_card_states(self, discussion: Discussion) -> list[PostCardState]:
         person = self._session.person.number
         if discussion.topic.is_student:
             self._new_replies.update(post.row.post for post in discussion.posts if post.row.is_unread)
-        self.posts.show_posts(
-            [
-                PostCardState.of(discussion, post, person, is_new=post.row.post in self._new_replies)
-                for post in discussion.posts
-            ]
-        )
+        return [
+            PostCardState.of(discussion, post, person, is_new=post.row.post in self._new_replies)
+            for post in discussion.posts
+        ]
+
+    def _show_posts(self, discussion: Discussion, states: Sequence[PostCardState]) -> None:
+        self.posts.show_posts(states)
         waiting = _(
             "Some posts become readable once an instructor has signed in. You do not need to do anything."
         )
@@ -354,6 +357,9 @@ class DiscussionTab(Page):
 
     async def load(self) -> None:
         await self.panel.load()
+        await asyncio.sleep(
+            0
+        )  # Adding the cards and showing them each take long, so handle input in between.
         if self.panel.discussion is not None:
             content = self.panel.discussion.topic.content
             if content.files is not None:

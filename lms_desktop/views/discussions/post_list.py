@@ -1,5 +1,6 @@
 """A page of posts that stays in place while classmates add to it."""
 
+import asyncio
 from collections.abc import Sequence
 from typing import Final
 
@@ -24,14 +25,28 @@ class TopicPostList(QWidget):
     def __init__(self, actions: TopicActions) -> None:
         super().__init__()
         self.cards: dict[int, TopicPostCard] = {}
+        self._prepared: dict[int, TopicPostCard] = {}
         self._actions = actions
         self._column = vbox(gap=8)
         self.setLayout(self._column)
         self._anchor: TopicPostCard | None = None
         self._settle = QTimer(self, singleShot=True, interval=SETTLE_MS)
 
+    async def prepare(self, states: Sequence[PostCardState]) -> None:
+        """Build the cards that `show_posts` will need, hidden.
+
+        Events are processed between them, because building a whole page of cards would stall the window.
+        """
+        while self._prepared:  # left by a load that was cancelled or outdated
+            self._remove(self._prepared.popitem()[1])
+        for state in states:
+            post = state.post.row.post
+            if post not in self.cards or self.cards[post].state != state:
+                self._prepared[post] = self._build(state)
+                await asyncio.sleep(0)
+
     def show_posts(self, states: Sequence[PostCardState]) -> None:
-        """Show these posts, in order."""
+        """Show these posts, in order. Await `prepare` with the same states first."""
         wanted = {state.post.row.post: state for state in states}
         for post, card in list(self.cards.items()):
             if card.state != wanted.get(post):
@@ -40,18 +55,21 @@ class TopicPostList(QWidget):
         self._settle.start()
         self._column.setEnabled(False)  # Showing a card would otherwise lay out all the others again.
         try:
-            for index, (post, state) in enumerate(wanted.items()):
+            for index, post in enumerate(wanted):
                 if post not in self.cards:
-                    self.cards[post] = self._insert(index, state)
+                    self.cards[post] = card = self._prepared.pop(post)
+                    self._column.insertWidget(index, card)
+                    card.show()
         finally:
             self._column.setEnabled(True)
         self._column.activate()
 
-    def _insert(self, index: int, state: PostCardState) -> TopicPostCard:
+    def _build(self, state: PostCardState) -> TopicPostCard:
         card = TopicPostCard(state, self._actions)
         card.moved.connect(lambda distance: self._follow(card, distance))
-        self._column.insertWidget(index, card)
-        card.show()
+        card.hide()
+        card.setParent(self)
+        card.ensurePolished()
         return card
 
     def _remove(self, card: TopicPostCard) -> None:

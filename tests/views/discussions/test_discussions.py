@@ -1,5 +1,6 @@
 """Holding a class discussion in real windows."""
 
+import dataclasses
 from typing import Any
 
 import pytest
@@ -18,6 +19,7 @@ from lms_desktop.school.discussions.keys import list_topic_keys
 from lms_desktop.school.discussions.listing import POSTS_PER_PAGE
 from lms_desktop.school.discussions.moderation import TopicPostReport
 from lms_desktop.school.discussions.posts import TopicPost
+from lms_desktop.views.discussions.cards import TopicPostCard
 from lms_desktop.views.discussions.panel import DiscussionPanel
 from lms_desktop.views.discussions.post_text import PostText
 from lms_desktop.views.plan.page import PlanPage
@@ -268,3 +270,15 @@ def test_the_plan_can_show_only_discussions(omar: Actor) -> None:
     choice.activated.emit(choice.currentIndex())
     items = find_ancestor(choice, PlanPage).list.matching.items
     assert [item.title for item in items if not item.row.is_section] == ["Zoos"]
+
+
+def test_the_cards_of_an_abandoned_load_never_appear(omar: Actor) -> None:
+    topic = publish(omar)
+    write(omar, topic, "Welcome.")
+    panel = open_topic(omar, Route("coursework", topic))
+    omar.settle()
+    (card,) = panel.posts.cards.values()
+    omar.run(panel.posts.prepare([dataclasses.replace(card.state, is_new=True)]))
+    assert [each for each in panel.findChildren(TopicPostCard) if not each.isHidden()] == [card]
+    omar.run(panel.load())
+    assert panel.findChildren(TopicPostCard) == [card]
