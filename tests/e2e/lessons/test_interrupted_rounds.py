@@ -12,7 +12,7 @@ from lms_desktop.client.people.people import list_accounts, reinvite
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.quizzes.proctoring import withdraw_question
-from lms_desktop.client.quizzes.publishing import load_quiz
+from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions
 from tests.support.async_tests import async_test
 from tests.support.courses.lessons import (
     answer_poll,
@@ -86,7 +86,10 @@ async def test_a_withdrawn_question_is_not_asked(classroom):
     (draft,) = await list_open_drafts(teacher, classroom.course)
     await publish_quiz_draft(ItemBank(teacher, classroom.course), plan_id, draft.quiz_draft.content)
     (quiz,) = await list_round_quizzes(teacher, classroom.course)
-    await withdraw_question(teacher, await load_quiz(teacher, quiz.record), 0)
+    published = await load_quiz(teacher, quiz.record)
+    key = (await load_staff_questions(teacher, published)).answer_key
+    texts = [item.text for item in key.items]  # They are stored in a random order.
+    await withdraw_question(teacher, published, texts.index("Question 1?"))
     plan = await plan_last_quiz(teacher, classroom.course)
     assert [item.text for item in plan.items] == ["Question 2?"]
     assert dict(plan.skipped) == {"Question 1?": "Withdrawn"}
