@@ -30,7 +30,7 @@ from tests.support.inbox import load_inbox
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.course_page import add_item
-from tests.views.coursework.pages import manage, open_coursework, switch_to
+from tests.views.coursework.pages import choose_submission_type, manage, open_coursework, switch_to
 from tests.views.grading_page import (
     GradingScenario,
     committed_rows,
@@ -73,9 +73,9 @@ def test_typed_answer_without_a_due_date_is_marked_complete(
     add_item(grader, "Assignment")
     grader.type("coursework.title", "Reflection")
     grader.find("coursework.due.none").click()
-    for tab, field in ((Tab.DETAILS, "grading"), (Tab.SETTINGS, "submission_type")):
-        switch_to(grader, tab)
-        QTest.keyClick(grader.find(f"coursework.{field}"), Qt.Key.Key_Down)
+    switch_to(grader, Tab.DETAILS)
+    QTest.keyClick(grader.find("coursework.grading"), Qt.Key.Key_Down)
+    choose_submission_type(grader, "A typed answer")
     assert find_label_problems(grader.page) == []
     grader.press("coursework.ok")
     grader.settle()
