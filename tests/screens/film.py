@@ -1,7 +1,7 @@
 """Record the demo video: `python -m tests.screens.film [FILE]`.
 
 Takes the demo's tour on three nodes under Xvfb with xdotool, and writes the screen, pointer and captions to
-an animated WebP file (default: `docs/images/film.webp`). Sign-ins, moves between windows, the end of the round
+an animated WebP file (default: `docs/images/film.webp`). Sign-ins, moves between windows, most of the round
 and the waits for the language model are cut. SmolLM3 must be in the demo's cache, so run the demo once first.
 
 The tutor's answers are printed. Read them before you commit the film, because they can be wrong.
