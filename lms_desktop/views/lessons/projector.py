@@ -6,7 +6,7 @@ from typing import cast
 
 from PySide6.QtCore import QEvent, QObject, Qt, QTimer
 from PySide6.QtGui import QCloseEvent, QGuiApplication, QResizeEvent, QScreen
-from PySide6.QtWidgets import QFrame, QWidget
+from PySide6.QtWidgets import QFrame, QLayout, QWidget
 
 from lms_desktop.client.courses.plan import Plan, PlanItem
 from lms_desktop.client.formatting import now_ms
@@ -185,7 +185,8 @@ class LessonScreen(QFrame):
         for widget in (*self._content.findChildren(QWidget), self._content, self._footer):
             if widget.layout() is not None:
                 widget.updateGeometry()  # Qt would otherwise answer from its cache until the next event.
-                widget.layout().invalidate()
+                for layout in (widget.layout(), *widget.layout().findChildren(QLayout)):
+                    layout.invalidate()
         height = max(self._content.heightForWidth(width), self._content.minimumSizeHint().height())
         return height + self._footer.sizeHint().height()
 

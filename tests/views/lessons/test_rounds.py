@@ -1,6 +1,6 @@
 """A round of questions, and the hand in the student's bar, in real windows."""
 
-from PySide6.QtWidgets import QPushButton
+from PySide6.QtWidgets import QLabel, QPushButton
 
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.types.essay import Essay
@@ -21,6 +21,7 @@ from tests.support.courses.lessons import (
     start_round,
 )
 from tests.views.accessibility import find_accessibility_problems, find_label_problems
+from tests.views.barrier import wait_for_layout
 from tests.views.lessons.shown_items import show
 from tests.views.navigation import go
 from tests.views.sample_courses import load_course
@@ -80,6 +81,25 @@ def test_one_key_plays_a_draft_and_the_projector_has_only_the_classs_result(open
     assert omar.page.panel.round_result.description.endswith("Teach again, 2. Question 2? 0%")
     omar.wait_until(lambda: "The class got 50% right" in omar.visible_text(projector))
     assert not any(text in omar.visible_text(projector) for text in ("Mia", "Secret recap"))
+
+
+def test_the_result_is_not_cut_off_when_the_projector_opens_after_the_round(open_app):
+    omar = open_app("A").sign_in("omar")
+    course = open_lesson(omar)
+    omar.run(start_round(omar.window.session, course, 1))
+    omar.run(answer_poll(omar.run(open_session(omar.school, "mia")), 0))
+    omar.wait_until(lambda: mias_tile(omar).answer)
+    press_round_key(omar)
+    omar.wait_for_text("Revealed")
+    press_round_key(omar)
+    omar.wait_for_text("Teach again")
+
+    omar.press_keys("F9")
+    omar.wait_for_text("The hardest questions")
+    omar.run(wait_for_layout())
+
+    labels = [label for label in omar.find("live.screen").findChildren(QLabel) if label.isVisible()]
+    assert [label.text() for label in labels if label.height() < label.fontMetrics().height()] == []
 
 
 def test_a_countdown_reveals_by_itself_and_a_closed_round_can_be_continued(open_app):
