@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from PIL import Image
-from PySide6.QtCore import QPointF, QRectF, QSize, Qt, QTimer
+from PySide6.QtCore import QPoint, QPointF, QRectF, QSize, Qt, QTimer
 from PySide6.QtGui import QColor, QCursor, QFont, QGuiApplication, QImage, QPainter, QPen, QPolygonF
 from PySide6.QtWidgets import QApplication
 
@@ -48,6 +48,7 @@ CAPTION_HEIGHT = 56  # pixels
 CAPTION_BACKGROUND = "#1c2733"
 POINTER = QPolygonF([QPointF(*at) for at in ((0, 0), (0, 17), (4, 13), (7, 19), (10, 18), (7, 12), (12, 12))])
 MODEL = model_cache() / "models" / RECOMMENDED_MODEL.name
+SOURCE_TITLE = QPoint(100, 20)  # Clicking a long passage's middle would scroll the question out of view.
 FOLLOW_UP = "When is it fast?"
 
 
@@ -83,7 +84,8 @@ class Recorder:
     def write(self, file: Path) -> None:
         durations = [round(frame.duration_s * 1000) or FRAME_INTERVAL_MS for frame in self._frames]
         first, *others = (Image.fromqimage(frame.image) for frame in self._frames)
-        options = {"duration": durations, "loop": 0, "quality": 60, "method": 4, "minimize_size": True}
+        # Little changes between frames, so without key frames a lossless film is as small as a lossy one.
+        options = {"duration": durations, "loop": 0, "lossless": True, "minimize_size": True}
         first.save(file, "WEBP", save_all=True, append_images=others, **options)
 
     def _capture(self) -> None:
@@ -232,7 +234,8 @@ class Lesson:
         await asyncio.sleep(1)
         await self._send_question(mia, 2)
         await self._caption("The tutor remembers the topic. (The wait is cut.)", READING_PAUSE_S)
-        await mia.click("ask.exchange.2.source.1")
+        source = await mia.find("ask.exchange.2.source.1")
+        await mia.click_at(source, SOURCE_TITLE)
         await self._caption("It cites the page of the course that it used.")
         self._pause()
 
