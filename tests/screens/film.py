@@ -85,7 +85,7 @@ class Recorder:
         durations = [round(frame.duration_s * 1000) or FRAME_INTERVAL_MS for frame in self._frames]
         first, *others = (Image.fromqimage(frame.image) for frame in self._frames)
         # Little changes between frames, so without key frames a lossless film is as small as a lossy one.
-        options = {"duration": durations, "loop": 0, "lossless": True, "minimize_size": True}
+        options = {"duration": durations, "loop": 0, "lossless": True, "method": 4, "minimize_size": True}
         first.save(file, "WEBP", save_all=True, append_images=others, **options)
 
     def _capture(self) -> None:
