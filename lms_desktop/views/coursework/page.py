@@ -260,16 +260,24 @@ class CourseworkPage(Page):
             and work.row.content.kind.has_scripts != before.row.content.kind.has_scripts
         ):
             self._build_result_tabs(work)
-        if before is None and work.row is not None:
-            await asyncio.sleep(0)  # Building all tabs at once would stall the window. None is visible yet.
+        await self._yield_if_hidden()
         editor = self.editor
         is_idle = editor is None or not (editor.has_changes or QApplication.activeModalWidget())
         if self._needs_new_editor or (is_idle and data != (editor and editor.data)):
             self._build_editor(data)
         self.tabs.hide_empty(*self.editor.hidden_tabs if self.editor else ())
         self._mark_primary_action()
-        if before is None and work.is_new and self.editor is not None:
+        await self._yield_if_hidden()
+        if not self.is_loaded and work.is_new and self.editor is not None:
             QTimer.singleShot(0, self.editor, self.editor.details.title.setFocus)
+
+    async def _yield_if_hidden(self) -> None:
+        """Let the window handle input, unless the user would see a half-built page.
+
+        Building the results, building the editor and showing them would together stall the window.
+        """
+        if not self.is_loaded:
+            await asyncio.sleep(0)
 
     def _show_header(self, work: Coursework, course: CourseRow, data: EditorData | None) -> None:
         zone = self.context.zone

@@ -27,7 +27,7 @@ _SIGN_IN_MODULES: Final = (
 _SHARED_MODULES: Final = (
     "lms_desktop.client.people.roster.importer",
     "lms_desktop.views.courses.course_page",
-    "markdown_it",
+    "lms_desktop.text.markdown_classes",
     "lms_desktop.views.annotations.annotated_view",
     "lms_desktop.client.programming.copies",
     "lms_desktop.views.submissions.assignment_page",
