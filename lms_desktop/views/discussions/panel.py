@@ -357,9 +357,8 @@ class DiscussionTab(Page):
 
     async def load(self) -> None:
         await self.panel.load()
-        await asyncio.sleep(
-            0
-        )  # Adding the cards and showing them each take long, so handle input in between.
+        # Adding the cards and showing them each take long, so handle input in between.
+        await asyncio.sleep(0)
         if self.panel.discussion is not None:
             content = self.panel.discussion.topic.content
             if content.files is not None:
