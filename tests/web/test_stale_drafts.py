@@ -112,6 +112,7 @@ async def test_at_night_a_second_device_says_what_it_drops_and_replaces_nothing_
         await eventually(lambda: app.uploads.last_delivered(work))
 
         await tab.wait_for("The school has your work")
+        await app.answers.sync_all()  # A request that is cut off would be retried for a minute.
         await go_offline(phone, app)
         copy = (await open_copy(app, work)).root.text
         assert "It counts as submitted at this time" in copy, "or that it arrived too late to count"
