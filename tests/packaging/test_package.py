@@ -33,7 +33,7 @@ from lms_desktop.tutor.retrieval.reranker import find_reranker
 from tests.e2e.lab import ONE_NODE, copy_classroom
 from tests.packaging import tutor_sample
 from tests.packaging.booted_computer import STICK, USER, BootedComputer
-from tests.packaging.building import BUILD_MARKS, build, write_placeholder_addon
+from tests.packaging.building import BUILD_MARKS, build
 from tests.packaging.frozen_computer import MOUNT_POINT, assert_frozen_computer_keeps_its_data
 from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.overlay_root import PACKAGES, OverlayRoot, overlay_root, skip_reason
@@ -352,6 +352,9 @@ def test_package_declares_its_dependencies(bundle: Path, packages: Path) -> None
     } <= set(needed)
     assert "libvulkan1" not in needed
     assert {"libvulkan1", "mesa-vulkan-drivers"} <= set(field("Recommends").split(", "))
+    assert (
+        field("Conflicts") == field("Replaces") == "lms-desktop-tutor"
+    )  # so that apt removes 0.5.0's add-on
 
 
 def test_package_payload_is_reproducible(packages: Path) -> None:
@@ -557,19 +560,14 @@ def test_frozen_computer_keeps_its_data(root: OverlayRoot, tmp_path: Path) -> No
 
 
 @pytest.mark.llm
+@pytest.mark.real_kdf
 def test_school_is_updated_from_the_previous_release(
     root: OverlayRoot, bundle: Path, packages: Path, tmp_path: Path
 ) -> None:
     """The overlay has no systemd, so the test stops and starts the node in its place."""
-    old = build_installer("deb")
-    shutil.copy(old, packages / "old.deb")
-    (tmp_path / "addon/opt/lms-desktop/addon").mkdir(parents=True)
-    (tmp_path / "addon/opt/lms-desktop/addon/library").touch()
-    shutil.move(
-        write_placeholder_addon("lms-desktop-tutor", old, tmp_path / "addon"), packages / "old-tutor.deb"
-    )
+    shutil.copy(build_installer("deb"), packages / "old.deb")
     root.run("rm", "-rf", "/etc/dpkg/dpkg.cfg.d")  # It may answer the question about an edited conffile.
-    install(root, "old.deb", "old-tutor.deb")
+    install(root, "old.deb")
     write_scripted_gguf(root.path / "tmp" / "reciter", tutor_sample.SAMPLE_ANSWER)
     root.run("lms-desktop", "tutor", "add-model", "/tmp/reciter")
     settings = root.path / "etc/default/lms-desktop"
@@ -586,7 +584,7 @@ def test_school_is_updated_from_the_previous_release(
     with contextlib.closing(installed_school(root, tmp_path)) as school:
         (node,) = school.nodes
         asyncio.run(node.restart())
-        golden = asyncio.run(fill_school(school))
+        golden = fill_school(school)
         node.stop()
         root.run("chown", "-R", "lms-desktop:", f"/{DATA}/waits")  # The story ends waits as root.
         install(root, "1.deb")
@@ -596,7 +594,6 @@ def test_school_is_updated_from_the_previous_release(
         root.run("lms-desktop", "verify", "/tmp/receipt.pdf")
         asyncio.run(ask_the_model_that_was_there())
 
-    assert "lms-desktop-tutor" not in root.run("dpkg", "--get-selections")
     assert "lab2-pc07" in settings.read_text()
     assert {NODE_ENABLED, GATEWAY_ENABLED} <= root.changes()
     assert_has_only(root.path / "opt/lms-desktop", bundle)

@@ -1,4 +1,4 @@
-"""The installers of a made-up previous release: the last commit, with a lower version and other tables."""
+"""The source and the installers of the previous release, from Git's history."""
 
 import shutil
 import subprocess
@@ -6,43 +6,44 @@ import sys
 from pathlib import Path
 from typing import Final
 
+import pytest
 import wine
 
-from lms_desktop import __version__
 from tests.bench.against import environment
-from tests.upgrade.next_release import INDEX, ROOT, edit_sources, replace_text
+from tests.upgrade.next_release import ROOT, Release
 
-PREVIOUS_VERSION: Final = "0.3.99"
+OLD_COMMIT: Final = "0e619ba9"
+OLD_VERSION: Final = "0.6.0"
 BUILD_FOLDER: Final = ROOT / "build" / "previous-release"
-ACCEPTS_TUTOR_ADDON: Final = replace_text("deb.py", ', "Conflicts": [OLD_ADDON], "Replaces": [OLD_ADDON]', "")
-"""Like 0.5.0, its Debian package can be installed beside the tutor add-on."""
 
 
-def _unpack() -> None:
-    """Fill `BUILD_FOLDER`, unless it already has the last commit."""
-    commit = subprocess.check_output(("git", "rev-parse", "HEAD"), cwd=ROOT, text=True).strip()
-    marker = BUILD_FOLDER / commit
-    if marker.exists():
-        return
-    shutil.rmtree(BUILD_FOLDER, ignore_errors=True)
-    (BUILD_FOLDER / "build").mkdir(parents=True)
-    (BUILD_FOLDER / "build" / "wine").symlink_to(wine.UNPACKED)
-    archive = BUILD_FOLDER / "source.zip"
-    subprocess.run(("git", "archive", "-0", "--output", str(archive), commit), cwd=ROOT, check=True)
-    shutil.unpack_archive(archive, BUILD_FOLDER)
+def _unpack(folder: Path, *paths: str) -> None:
+    archive = folder / "source.zip"
+    command = ("git", "archive", "-0", "--output", str(archive), OLD_COMMIT, *paths)
+    if shutil.which("git") is None or subprocess.run(command, cwd=ROOT, capture_output=True).returncode:
+        pytest.skip(f"needs a Git clone that has commit {OLD_COMMIT}: run `git fetch --unshallow`")
+    shutil.unpack_archive(archive, folder)
     archive.unlink()
-    version = replace_text("__init__.py", f'"{__version__}"', f'"{PREVIOUS_VERSION}"')
-    edit_sources(BUILD_FOLDER / "lms_desktop", (version, INDEX))
-    script = BUILD_FOLDER / "packaging" / ACCEPTS_TUTOR_ADDON.file
-    script.write_text(ACCEPTS_TUTOR_ADDON.apply(script.read_text("utf-8")), "utf-8")
-    marker.touch()
+
+
+def unpack_release(folder: Path) -> Release:
+    """Make the release runnable in `folder`, with this build's Python and packages."""
+    folder.mkdir(exist_ok=True)
+    _unpack(folder, "lms_desktop", "resources", "tests")
+    return Release.from_source(folder)
 
 
 def build_installer(command: str) -> Path:
-    """Return what its `packaging/build.py COMMAND` builds. It runs once per commit."""
+    """Return what the release's own `packaging/build.py COMMAND` builds. It runs only once."""
     output = BUILD_FOLDER / "build"
     log = output / f"{command}.log"
-    _unpack()
+    marker = BUILD_FOLDER / OLD_COMMIT
+    if not marker.exists():
+        shutil.rmtree(BUILD_FOLDER, ignore_errors=True)
+        output.mkdir(parents=True)
+        (output / "wine").symlink_to(wine.UNPACKED)
+        _unpack(BUILD_FOLDER)
+        marker.touch()
     if not log.exists():
         if command == "windows" and wine.installed_version() < wine.MIN_VERSION:
             wine.ensure_unpacked()

@@ -46,12 +46,11 @@ from tests.upgrade.lesson_apps import (
     UserLogin,
     open_released_apps,
 )
-from tests.upgrade.next_release import ROOT, Release
+from tests.upgrade.next_release import Release
+from tests.upgrade.previous_release import OLD_VERSION, unpack_release
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
-OLD_COMMIT: Final = "0e619ba9"
-OLD_VERSION: Final = "0.6.0"
 STORAGE_NAMES: Final = ("A", "B", "C")
 NEW_NODE: Final = tuple(subprocess_command("node"))
 
@@ -63,26 +62,6 @@ class OldSchool(NamedTuple):
     folder: Path
     ports: dict[str, tuple[int, int]]
     created: CreatedSchool
-
-
-def unpack_release(folder: Path) -> Release:
-    archive = folder / "source.zip"
-    command = (
-        "git",
-        "archive",
-        "-0",
-        "--output",
-        str(archive),
-        OLD_COMMIT,
-        "lms_desktop",
-        "resources",
-        "tests",
-    )
-    if shutil.which("git") is None or subprocess.run(command, cwd=ROOT, capture_output=True).returncode:
-        pytest.skip(f"needs a Git clone that has commit {OLD_COMMIT}: run `git fetch --unshallow`")
-    shutil.unpack_archive(archive, folder)
-    archive.unlink()
-    return Release.from_source(folder)
 
 
 @pytest.fixture(scope="module")

@@ -369,7 +369,7 @@ def test_school_is_updated_from_the_previous_release(
         (node,) = school.nodes
         node.folder.mkdir(parents=True)
         node.data.symlink_to(computer.data)
-        golden = asyncio.run(fill_school(school))
+        golden = fill_school(school)
         install(release_file)
         asyncio.run(assert_school_is_updated(school, golden))
     status, output = run("verify", windows_path(school.folder / "documents" / "receipt.pdf"))
