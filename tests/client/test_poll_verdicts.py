@@ -22,31 +22,33 @@ def typed(text):
 
 
 @pytest.mark.parametrize(
-    ("key", "right", "wrong"),
+    ("key", "right", "wrong", "unmarked"),
     [
-        (TWELVE, ["12 cm", "12cm", "24/2"], ["abc", "twelve", "13 cm", "12π", "12 or 13", "12 + 1"]),
-        (Numeric((NumericAnswer("*"),)), ["7"], ["abc"]),
-        (Numeric(TWELVE.answers, (NumericUnit("m"),)), ["12 m", "12"], ["12 kg"]),
-        (Numeric(TWELVE.answers, form="simplified"), ["12"], ["24/2", "24/2 cm"]),
-        (Numeric((NumericAnswer("1.5"),), significant_figures=3), ["1.50"], ["1.5"]),
-        (PARIS, ["Paris", "paris", "Paris."], ["Lyon", "Lyon.", "Rome"]),
-        (ShortAnswer((WeightedAnswer("CO", FULL_CREDIT),), case_sensitive=True), ["CO"], ["Co", "co"]),
+        (TWELVE, ["12", "24/2"], ["13"], ["12 million", "12k", "12 cm", "12%", "12π", "12 or 13", "twelve"]),
+        (Numeric((NumericAnswer("*"),)), ["7"], [], ["abc"]),
+        (Numeric(TWELVE.answers, (NumericUnit("m"),)), ["12 m", "12"], ["13 m"], ["12 kg"]),
+        (Numeric(TWELVE.answers, form="simplified"), ["12"], [], ["24/2", "24/2 cm"]),
+        (Numeric((NumericAnswer("1.5"),), significant_figures=3), ["1.50"], ["1.5"], []),
+        (PARIS, ["Paris", "paris", "Paris."], ["Lyon", "Lyon.", "Rome"], []),
+        (ShortAnswer((WeightedAnswer("CO", FULL_CREDIT),), case_sensitive=True), ["CO"], ["Co", "co"], []),
     ],
 )
-def test_every_answer_has_a_verdict_and_the_chart_agrees(key, right, wrong):
-    verdicts = {text: is_correct(key, typed(text)) for text in (*right, *wrong)}
-    assert verdicts == dict.fromkeys(right, True) | dict.fromkeys(wrong, False)
+def test_an_answer_is_marked_without_guessing_and_the_chart_agrees(key, right, wrong, unmarked):
+    verdicts = {text: is_correct(key, typed(text)) for text in (*right, *wrong, *unmarked)}
+    assert verdicts == dict.fromkeys(right, True) | dict.fromkeys(wrong, False) | dict.fromkeys(unmarked)
     question = number_question() if isinstance(key, Numeric) else text_question()
     poll = Poll(1, 1, LessonPoll(question.prompt, 0))
     bars = count_answers(poll, key, list(map(typed, verdicts))).bars()
     assert sum(bar.count for bar in bars if bar.is_correct) == len(right)
-    assert sum(bar.count for bar in bars if not bar.is_correct) == len(wrong)
+    assert sum(bar.count for bar in bars if not bar.is_correct) == len(wrong) + len(unmarked)
 
 
 def test_a_number_is_charted_without_the_words_after_it():
     poll = Poll(1, 1, LessonPoll(number_question().prompt, 0))
-    bars = count_answers(poll, TWELVE, [typed("12 cm"), typed("12cm"), typed("3 boring teachers")]).bars(())
-    assert [(bar.text, bar.count, bar.is_correct) for bar in bars] == [("12", 2, True), ("3", 1, False)]
+    texts = ("12 cm", "12cm", "12 million", "12", "12.0", "3 boring teachers")
+    bars = count_answers(poll, TWELVE, list(map(typed, texts))).bars(())
+    charted = [(bar.text, bar.count, bar.is_correct) for bar in bars]
+    assert charted == [("12 …", 3, False), ("12", 2, True), ("3 …", 1, False)]
 
 
 @pytest.mark.parametrize(

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.numbers import parse_quantity
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH, Response
+from lms_desktop.assessment.readings import read_input
 from lms_desktop.client.autosaves.latest_values import ValueWriter, put_value
 from lms_desktop.client.autosaves.synced_autosaves import ValueSubject, encrypt_value
 from lms_desktop.client.courses.course import get_course
@@ -152,6 +153,9 @@ class OwnPollAnswer:
             return (_("Not sent yet. Still trying."), "warning") if has_tried else (_("Sending ..."), "")
         if response is None or not response.is_answered:
             return (_("Choose all that apply") if poll.takes_several else ""), ""
+        reading = read_input(response.value(), poll.field, response.number_locale)
+        if reading.is_unreadable:
+            return reading.text, "warning"
         return _("Answer sent. You can still change it."), "success"
 
     def _describe_outcome(self, poll: Poll) -> tuple[str, str]:
@@ -162,7 +166,7 @@ class OwnPollAnswer:
         if verdict.is_correct:
             text = _("Correct")
             tone = "success"
-        elif key is not None and verdict.response is not None:
+        elif key is not None and verdict.is_correct is not None:
             text = _("Not quite. Correct answer: {answer}").format(answer=poll.describe_key(key))
             tone = "danger"
         elif key is not None:

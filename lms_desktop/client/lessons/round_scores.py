@@ -134,14 +134,18 @@ class RoundScores:
         self._has_read_all = current.ends_round
 
     def total(self, student: int) -> tuple[int, int] | None:
-        """Return a student's (right answers, revealed questions), or None while that is unknown or 0 of 0."""
+        """Return a student's (right answers, revealed questions), or None while that is unknown or 0 of 0.
+
+        A question is left out if their answer to it cannot be marked.
+        """
         counted = self._counted.values()
         if not counted or not all(asked.answers.has_read for asked in counted):
             return None
         if any(student in asked.answers.unreadable for asked in counted):
             return None
-        right = sum(bool(asked.verdicts.get(student, PollVerdict()).is_correct) for asked in counted)
-        return right, len(counted)
+        verdicts = (asked.verdicts.get(student, PollVerdict()) for asked in counted)
+        marked = [each for each in verdicts if each.response is None or each.is_correct is not None]
+        return (sum(bool(each.is_correct) for each in marked), len(marked)) if marked else None
 
     def result(self, students: Collection[int]) -> RoundResult:
         """Return how these students did together."""
@@ -150,7 +154,7 @@ class RoundScores:
             verdicts = [
                 verdict
                 for student, verdict in asked.verdicts.items()
-                if student in students and verdict.response is not None
+                if student in students and verdict.is_correct is not None
             ]
             correct = sum(bool(verdict.is_correct) for verdict in verdicts)
             questions.append(QuestionResult(asked.poll, number, len(verdicts), correct))

@@ -143,7 +143,7 @@ class PollCounter:
 
     @property
     def verdicts(self) -> dict[int, bool | None]:
-        """Whether each of the `responses` is right, or None without a key."""
+        """Whether each of the `responses` is right, or None without a key or if it cannot be marked."""
         verdicts = self._collector.verdicts(self.poll, self.key)
         return {student: verdicts[student].is_correct for student in self.responses}
 

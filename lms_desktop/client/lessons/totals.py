@@ -10,9 +10,10 @@ from lms_desktop.assessment.items import AnyBody, option_letter
 from lms_desktop.assessment.numbers import parse_quantity
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.text import literal_text
+from lms_desktop.assessment.types.numeric import accepted_quantity
 from lms_desktop.client.lessons.questions import exact_number
 from lms_desktop.client.lessons.steps import Poll
-from lms_desktop.client.lessons.verdicts import is_correct, is_unit
+from lms_desktop.client.lessons.verdicts import is_correct
 from lms_desktop.i18n import _
 from lms_desktop.school.lessons import PollTotals
 
@@ -127,13 +128,16 @@ def _number_text(poll: Poll, key: AnyBody | None, response: Response) -> str:
     """Return the label of a number's bar, or "" if it has none. It is projected, so it has no words.
 
     Only the label is stored, so it must earn the same verdict as the answer. That is why "56/7" keeps its
-    spelling if the question wants 8, and why a number with a wrong unit may have no bar.
+    spelling if the question wants 8, and why "12 million" becomes "12 …" instead of joining "12".
     """
     units = poll.field.units
     quantity = parse_quantity(response.value(), response.number_locale, units)
-    if quantity is None or (quantity.unit and not is_unit(quantity.unit)):
+    if quantity is None:
         return ""
-    unit = quantity.unit if quantity.unit in (*units, "%") else ""
+    if quantity.unit in (*units, "%"):
+        unit = quantity.unit
+    else:
+        unit = "…" if accepted_quantity(quantity, poll.field) is None else ""
     labels = [f"{exact_number(quantity.value)} {unit}".strip()]
     if quantity.unit == unit:
         labels += _ONLY_A_NUMBER.findall(poll.describe(response))

@@ -3,25 +3,20 @@
 The chart, the tiles, the running totals and the student's bar all call `judge`. It depends only on the poll's
 record and on what the student signed, so every computer gives the same verdict, whatever its clock.
 
-Nobody reviews a poll and nothing is graded, so the answers that a quiz would leave to staff are decided here.
+A quiz's own scoring marks the answers. Of those that it would leave to staff, a text that nearly matches is
+right, because nothing is graded. A number stays unmarked: only its reader can tell "12 cm" from "12 million".
 """
 
-import re
 from collections.abc import Iterable
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from lms_desktop.assessment.items import AnyBody
-from lms_desktop.assessment.numbers import parse_quantity
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.types.base import FULL_CREDIT
-from lms_desktop.assessment.types.numeric import Numeric, NumericUnit
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.school.lessons import LessonPoll
-
-_CHANGES_THE_NUMBER: Final = re.compile(r"[π√!]|^pi\b|\s\d")
-"""Text after a number that is no unit, as in "4π" or "12 or 13"."""
 
 
 class TimedAnswer(NamedTuple):
@@ -42,7 +37,7 @@ class PollVerdict(NamedTuple):
 
     Attributes:
         response: The last answer that was in time, or None if there is none or it is empty.
-        is_correct: None without a `response` or a key.
+        is_correct: None without a `response` or a key, or if it cannot be marked.
         has_late_answer: They answered again, or for the first time, after Reveal.
     """
 
@@ -72,7 +67,7 @@ def is_in_time(poll: LessonPoll, answer: TimedAnswer) -> bool:
 
 
 def is_correct(key: AnyBody | None, response: Response) -> bool | None:
-    """Return whether an answer is fully right, or None if there is no key."""
+    """Return whether an answer is fully right, or None if there is no key or it cannot be marked."""
     if key is None:
         return None
     fraction = key.evaluate(response).fraction
@@ -80,22 +75,9 @@ def is_correct(key: AnyBody | None, response: Response) -> bool | None:
         return fraction == 1
     if isinstance(key, ShortAnswer):
         return _is_near_a_right_text(key, response)
-    return isinstance(key, Numeric) and _is_right_apart_from_its_unit(key, response)
+    return None
 
 
 def _is_near_a_right_text(key: ShortAnswer, response: Response) -> bool:
     right = tuple(answer for answer in key.answers if answer.credit == FULL_CREDIT)
     return replace(key, answers=right).evaluate(response).fraction in (None, 1)
-
-
-def _is_right_apart_from_its_unit(key: Numeric, response: Response) -> bool:
-    """A question that lists no units accepts any, because a typed or spoken one cannot list them."""
-    quantity = parse_quantity(response.value(), response.number_locale)
-    if key.units or quantity is None or not is_unit(quantity.unit):
-        return False
-    return replace(key, units=(NumericUnit(quantity.unit),)).evaluate(response).fraction == 1
-
-
-def is_unit(text: str) -> bool:
-    """Return whether the text that follows a number leaves its value as it is."""
-    return bool(text) and _CHANGES_THE_NUMBER.search(text) is None

@@ -6,10 +6,12 @@ from unittest.mock import patch
 
 import pytest
 
+from lms_desktop.assessment.items import QuizItem
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.lessons import own_answer, teaching
 from lms_desktop.client.lessons.own_answer import OwnPollAnswer
 from lms_desktop.client.lessons.questions import choice_question, number_question
+from lms_desktop.client.lessons.rounds import RoundPlan, RoundPlayer
 from lms_desktop.client.lessons.steps import load_own_step
 from tests.e2e.lab import sign_in
 from tests.support.async_tests import async_test
@@ -104,6 +106,28 @@ async def test_words_are_not_sent_as_a_number_and_an_edit_is_not_called_sent(cla
         own.enter("abc")
     assert own.describe(poll, "abc") == ("Your change is not sent yet", "warning")
     assert own.response.value() == "12"
+
+
+@async_test
+async def test_an_answer_that_a_quiz_would_not_mark_is_neither_right_nor_wrong(classroom):
+    teacher = classroom.instructor
+    mia, yusuf = classroom.students
+    item = QuizItem("Half of 24?", number_question(answer="12").key)
+    await RoundPlayer(teacher, classroom.course).start(RoundPlan("Recap", (item,)))
+    await answer_poll(yusuf, "12")
+    poll = await answer_poll(mia, "12 million")
+    own = OwnPollAnswer(mia, poll)
+    await own.refresh(poll)
+    warning = "Enter only a number. With “million”, this answer cannot be marked automatically."
+    assert own.describe(poll) == (warning, "warning")
+
+    await teaching.reveal(teacher, poll)
+    revealed = (await load_own_step(mia)).poll
+    await own.refresh(revealed)
+    assert (own.describe(revealed), own.describe_total()) == (("Correct answer: 12", ""), "")
+    counter = await count_poll(teacher, revealed)
+    assert counter.verdicts == {mia.person.number: None, yusuf.person.number: True}
+    assert (counter.round_result.correct, counter.round_result.answered) == (1, 1)
 
 
 @async_test
