@@ -27,8 +27,10 @@ from lms_desktop.school.records import (
     RecordContent,
     RecordPolicy,
     RecordRow,
+    RecordSave,
 )
 from lms_desktop.school.remote import Remote, Scope
+from lms_desktop.school.rules import CommandContext, active_rules_version
 from lms_desktop.school.schema import Database, Timestamp, Title
 from lms_desktop.wire import Count, Record, Since
 
@@ -162,6 +164,25 @@ class LessonPoll(RecordContent):
         Annotated[tuple[Timestamp, ...], Meta(max_length=MAX_ALSO_IN_TIME)] | None, Since(4)
     ] = None
     round: Annotated[RoundPlace | None, Since(4)] = None
+
+    @classmethod
+    def is_outdated(cls, db: Database, command: RecordSave, ctx: CommandContext) -> bool:
+        """Let the first of two crossing steps win. The second could publish a key or change verdicts.
+
+        A step's only part is the version of the course's latest poll that its author saw. One sign-in's steps
+        do not cross: they are in order, although a computer does not show those that wait in its outbox.
+        This is no rejection, because two countdowns cross at every question, and each would leave a notice.
+        """
+        if not command.parts or active_rules_version(db) < 4:
+            return False
+        sql = f"""
+            SELECT d.item, i.client_session FROM school_records d CROSS JOIN school_items i ON i.item = d.item
+            WHERE d.course = ? AND d.type = ? AND d.assignment = 0 AND d.student = 0 AND {is_live_sql("i")}
+            ORDER BY d.slot DESC LIMIT 1"""
+        return any(
+            item not in command.parts and client_session != ctx.client_session
+            for item, client_session in db.execute(sql, (command.course, cls.TYPE))
+        )
 
 
 class PollTotals(Record):

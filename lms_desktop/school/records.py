@@ -227,6 +227,11 @@ class RecordContent(ItemPlaintext):
         raise RuleViolationError(Outcome.TERM_CLOSED)
 
     @classmethod
+    def is_outdated(cls, db: Database, command: RecordSave, ctx: CommandContext) -> bool:
+        """Return whether a valid save has lost a race, and is removed at once. It must not write."""
+        return False
+
+    @classmethod
     def is_remote_for(cls, viewer: Viewer, assignment: int, slot: int) -> bool:
         """Return whether `REMOTE`, which allows reading from home, applies to this record."""
         return True
@@ -314,6 +319,7 @@ class RecordSave(Command):
         parts: The IDs of the scanned pages that this version contains or refers to, or of the term reports
             that it repeats. They are not encrypted, because rules check them. For a type that `names_base`,
             it is the base version. Unlike ``replaces``, parts are kept when the version is removed.
+            A `LessonPoll` names the step that it follows.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -730,6 +736,7 @@ def apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) ->
     first_key = _first_key(db, policy, address)
     conflicting = False
     is_overtaken = False
+    is_outdated = kind.is_outdated(db, command, ctx)
     if earlier and earlier[0].item != command.replaces:
         last = earlier[0]
         is_own = last.author == ctx.author
@@ -755,7 +762,7 @@ def apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) ->
     parts = [(item, part) for part in command.parts]
     db.executemany("INSERT OR IGNORE INTO school_record_parts VALUES (?, ?)", parts)
     if not kind.APPEND_ONLY:
-        if is_overtaken:
+        if is_overtaken or is_outdated:
             _drop_version(db, policy, item)
             return RuleResult((item, False), policy.changes, course=address.course, audited=False)
         _prune_versions(db, policy, earlier, first_key, is_released=is_released)

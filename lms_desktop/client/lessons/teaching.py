@@ -38,6 +38,8 @@ from lms_desktop.school.records import record_label
 from lms_desktop.wire import encode
 
 HISTORY_LENGTH: Final = 100
+MAX_STEP_ATTEMPTS: Final = 4
+"""How often Reveal, Close or End round is tried while colleagues' steps get in first."""
 
 
 class PollCounter:
@@ -218,19 +220,35 @@ def _is_current(poll: Poll, latest: Sequence[Poll]) -> bool:
     )
 
 
+async def _load_latest(session: Session, course: int) -> tuple[list[Poll], tuple[int, ...]]:
+    """Return the course's last poll, if any, and its version. See `LessonPoll.is_outdated`."""
+    rows = await session.query(list_recent_polls, course, 1)
+    return await open_polls(session, rows), tuple(row.item for row in rows)
+
+
+def _moved_on_error() -> InvalidInputError:
+    return InvalidInputError(
+        _("The lesson has already moved on."), hint=_("Check what the class sees, and go on from there.")
+    )
+
+
 async def _start_poll(
     session: Session, course: int, content: LessonPoll, key: AnyBody | None, follows: Poll | None = None
 ) -> WriteResult:
     now = await session.now_ms()
-    previous = await load_recent_polls(session, course, 1)
+    previous, seen = await _load_latest(session, course)
     if follows is not None and not _is_current(follows, previous):
-        raise InvalidInputError(
-            _("The lesson has already moved on."), hint=_("Check what the class sees, and go on from there.")
-        )
+        raise _moved_on_error()
     poll_id = _id_after(previous, max(now, content.round.round if content.round else 0))
     if key is not None:  # Saves commit in order, so the poll is never there without its key.
         await save_record(session, PollNotes(key), course=course, slot=poll_id, wait_s=0)
-    sent = await save_record(session, replace(content, asked_at=now), course=course, slot=poll_id)
+    parts = seen if follows is not None else ()
+    sent = await save_record(
+        session, replace(content, asked_at=now), course=course, slot=poll_id, parts=parts
+    )
+    is_decided = bool(parts) and not sent.is_pending
+    if is_decided and not await load_records(session, LessonPoll, course=course, slot=poll_id):
+        raise _moved_on_error()
     for poll in previous:  # only now, so that the new question does not wait for it
         if poll.content.state is not PollState.CLOSED:
             await _save_totals(session, PollCounter(session, poll))
@@ -249,11 +267,9 @@ async def reveal(session: Session, poll: Poll) -> WriteResult:
 
     A countdown runs on each instructor's screen, so it can end just after End round or Ask again elsewhere.
     """
-    if not _is_current(poll, await load_recent_polls(session, poll.course, 1)):
-        return await _finish(session, poll, replace(poll.content, state=PollState.REVEALED))
     notes = await load_records(session, PollNotes, course=poll.course, slot=poll.id)
     key = notes[0].content.key if notes else None
-    return await _finish(session, poll, replace(poll.content, state=PollState.REVEALED, key=key))
+    return await _finish(session, poll, replace(poll.content, state=PollState.REVEALED), key)
 
 
 async def close_poll(session: Session, poll: Poll) -> WriteResult:
@@ -281,15 +297,30 @@ def _keep_finished(content: LessonPoll, stored: LessonPoll) -> LessonPoll:
     )
 
 
-async def _finish(session: Session, poll: Poll, content: LessonPoll) -> WriteResult:
-    for record in await load_records(session, LessonPoll, course=poll.course, slot=poll.id):
-        content = _keep_finished(content, record.content)
+async def _finish(session: Session, poll: Poll, step: LessonPoll, key: AnyBody | None = None) -> WriteResult:
+    """Save a step, with `key` if the class still sees the question. Retry if a colleague was first."""
+    sent = None
+    for _attempt in range(MAX_STEP_ATTEMPTS):
+        latest, seen = await _load_latest(session, poll.course)
+        content = replace(step, key=key) if key is not None and _is_current(poll, latest) else step
+        for record in await load_records(session, LessonPoll, course=poll.course, slot=poll.id):
+            content = _keep_finished(content, record.content)
+            if sent is not None and content == record.content:
+                return sent
+        sent = await _save_step(session, poll, content, seen)
+        if sent.is_pending:
+            break
+    assert sent is not None
+    return sent
+
+
+async def _save_step(session: Session, poll: Poll, content: LessonPoll, seen: tuple[int, ...]) -> WriteResult:
     counter = PollCounter(session, poll)
     if content.ended_at is None:
         content = await counter.stop_answers(content)
     counter.poll = replace_fields(poll, content=content)
     sent, _saved = await asyncio.gather(  # Count at once, even if the step has to wait for a quorum.
-        save_record(session, content, course=poll.course, slot=poll.id),
+        save_record(session, content, course=poll.course, slot=poll.id, parts=seen),
         _save_totals(session, counter),
     )
     return sent

@@ -1,5 +1,7 @@
 """A round in which something else happens: a colleague's step, a passphrase reset, a withdrawn question."""
 
+from unittest.mock import patch
+
 import pytest
 
 from lms_desktop.client.errors import InvalidInputError
@@ -13,6 +15,8 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.quizzes.proctoring import withdraw_question
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions
+from lms_desktop.school.lessons import LessonPoll
+from tests.e2e.lab import sign_in
 from tests.support.async_tests import async_test
 from tests.support.courses.lessons import (
     answer_poll,
@@ -58,6 +62,79 @@ async def test_a_second_next_question_neither_drops_answers_nor_restarts_an_ende
     await teaching.end_round(teacher, second)
     with pytest.raises(InvalidInputError, match="moved on"):
         await player.go_on(second)
+
+
+def overtaken_by(step):
+    """Return a context in which a colleague's `step` commits just before the next save of a poll."""
+    save_record = teaching.save_record
+    steps = [step]
+
+    async def save_late(session, content, **options):
+        if isinstance(content, LessonPoll) and steps:
+            await steps.pop()()
+        return await save_record(session, content, **options)
+
+    return patch.object(teaching, "save_record", save_late)
+
+
+@pytest.mark.parametrize("step", ["end_round", "close_poll", "ask_again"])
+@async_test
+async def test_a_reveal_that_crosses_a_colleagues_step_does_not_publish_the_key(classroom, step):
+    teacher = classroom.instructor
+    elsewhere = await sign_in(classroom.school, "omar")
+    await start_round(teacher, classroom.course, 2)
+    poll = await answer_poll(classroom.students[0], 1)
+    subject = await count_poll(elsewhere, poll) if step == "ask_again" else poll
+    with overtaken_by(lambda: getattr(teaching, step)(elsewhere, subject)):
+        await teaching.reveal(teacher, poll)
+    polls = await teaching.load_recent_polls(teacher, classroom.course, 2)
+    assert [each.content.key for each in polls if each.content.key] == []
+    assert polls[0].ends_round == (step == "end_round")
+
+
+@pytest.mark.parametrize("step", ["reveal", "end_round"])
+@async_test
+async def test_a_step_that_crosses_a_colleagues_reveal_keeps_its_verdicts(classroom, step):
+    teacher = classroom.instructor
+    mia = classroom.students[0]
+    elsewhere = await sign_in(classroom.school, "omar")
+    await start_round(teacher, classroom.course, 2)
+    poll = await open_poll(mia)
+
+    async def answer_and_reveal():
+        await answer_poll(mia, 1)
+        await teaching.reveal(elsewhere, poll)
+
+    with overtaken_by(answer_and_reveal):
+        await getattr(teaching, step)(teacher, poll)
+    shown = (await load_step(teacher, classroom.course)).poll
+    assert shown.ends_round == (step == "end_round")
+    assert (await count_poll(teacher, shown)).total(mia.person.number) == (1, 1)
+
+
+@async_test
+async def test_a_next_question_that_crosses_a_colleagues_step_does_not_restart_the_round(classroom):
+    teacher = classroom.instructor
+    elsewhere = await sign_in(classroom.school, "omar")
+    player = await start_round(teacher, classroom.course, 2)
+    await teaching.reveal(teacher, await open_poll(classroom.students[0]))
+    first = (await load_step(teacher, classroom.course)).poll
+    with (
+        overtaken_by(lambda: teaching.end_round(elsewhere, first)),
+        pytest.raises(InvalidInputError, match="moved on"),
+    ):
+        await player.go_on(first)
+    assert (await load_step(teacher, classroom.course)).poll.ends_round
+
+
+@async_test
+async def test_a_step_follows_one_of_the_same_computer_that_was_still_waiting(classroom):
+    teacher = classroom.instructor
+    await start_round(teacher, classroom.course, 2)
+    poll = await open_poll(classroom.students[0])
+    with overtaken_by(lambda: teaching.reveal(teacher, poll)), patch.object(teaching, "MAX_STEP_ATTEMPTS", 1):
+        await teaching.close_poll(teacher, poll)  # A step that waits in the outbox gets no second attempt.
+    assert (await load_step(teacher, classroom.course)).poll is None
 
 
 @async_test
