@@ -24,6 +24,7 @@ class PracticeFolder:
         lock: Held from reading a round until it has been written.
         sending: Held while results are sent.
         problem: Why the latest attempt to send them failed, unless the school was out of reach.
+        refused: The names of the results that it left because she is no longer in their course.
         cache: Decoded rounds, answer keys and histories. It is emptied with the device's other copies.
     """
 
@@ -34,6 +35,7 @@ class PracticeFolder:
         self.lock = asyncio.Lock()
         self.sending = asyncio.Lock()
         self.problem = ""
+        self.refused: set[str] = set()
         self.cache: dict[str, Any] = {}
         self._storage = storage
         self._prefix = f"{owner}practice/"

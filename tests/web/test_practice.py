@@ -495,6 +495,25 @@ async def test_results_of_a_course_that_she_was_removed_from_wait_and_hold_up_no
         assert not has_unsent(phone)
 
 
+@async_test
+async def test_results_of_a_course_that_she_has_left_stay_until_she_deletes_them(
+    classroom: Classroom,
+) -> None:
+    _quiz, route = await publish(classroom, HALF)
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        tab = Tab(app)
+        await tab.open(route)
+        await tab.press("Check answer", **RIGHT)
+        session = await app.session()
+        await course.unenrol(classroom.instructor, course=classroom.course, student=session.person.number)
+        with patch.object(session, "now_ms", return_value=await session.now_ms() + 60 * DAY):
+            await leave(app)
+        assert "a course that you are no longer in" in await tab.open("")
+        await tab.press("Delete from this device")
+        assert not has_unsent(phone)
+        assert "Practice results" not in await tab.open("")
+
+
 @pytest.mark.slow
 @async_test
 async def test_practice_at_night_counts_on_the_phone_at_once_and_arrives_once(lab: Classroom) -> None:

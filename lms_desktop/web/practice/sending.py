@@ -7,7 +7,6 @@ a retry nor a second tab adds anything. A key reset needs a new ID, whose record
 import contextlib
 import hashlib
 from collections.abc import Iterator, Mapping
-from typing import Final
 
 from msgspec.structs import replace
 
@@ -21,7 +20,6 @@ from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.client.tutor.practice_results import pack_results
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetCommandResult
-from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.school.quizzes.practice_results import PracticeResult
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES
@@ -30,9 +28,6 @@ from lms_desktop.web.practice.loader import DeviceLoader
 from lms_desktop.web.practice.unsent import BATCHES, TRIES, UnsentBatch, UnsentTry, load_unsent
 from lms_desktop.web.practice_folder import UNSENT, PracticeFolder
 from lms_desktop.wire import encode
-
-LEFT_COURSE_KEEP_MS: Final = 14 * DAY
-"""How long results wait after she was removed from their course, which may have been a mistake."""
 
 
 async def send_unsent(app: App, folder: PracticeFolder, *, with_tries: bool) -> None:
@@ -44,6 +39,7 @@ async def send_unsent(app: App, folder: PracticeFolder, *, with_tries: bool) -> 
     async with folder.sending:
         before = await folder.names(UNSENT), folder.problem
         folder.problem = ""
+        folder.refused.clear()
         with _noting_problem(folder):
             session = await app.session_of(folder.owner)
             tries = await load_unsent(folder, TRIES, UnsentTry) if with_tries else {}
@@ -53,7 +49,7 @@ async def send_unsent(app: App, folder: PracticeFolder, *, with_tries: bool) -> 
                 await _make_batches(folder, course, keys)
             for name, batch in (await load_unsent(folder, BATCHES, UnsentBatch)).items():
                 with _noting_problem(folder):  # One course's problem must not hold up another's results.
-                    if await _send_batch(session, name, batch):
+                    if await _send_batch(session, folder, name, batch):
                         await folder.write({name: None})
         if before != (await folder.names(UNSENT), folder.problem):
             app.emit("uploads")
@@ -89,7 +85,7 @@ def _marked(result: PracticeResult, first_try: UnsentTry, keys: Mapping[int, Qui
     return result if credit is None else replace(result, is_correct=credit == FULL_CREDIT)
 
 
-async def _send_batch(session: Session, name: str, batch: UnsentBatch) -> bool:
+async def _send_batch(session: Session, folder: PracticeFolder, name: str, batch: UnsentBatch) -> bool:
     """Queue a batch unless the school has it. Return whether the device is done with it.
 
     A rejection is final, and appears among her notices.
@@ -105,8 +101,7 @@ async def _send_batch(session: Session, name: str, batch: UnsentBatch) -> bool:
         return False
     courses = await list_courses(session, archived=True)
     if not any(course.course == batch.course and course.is_student for course in courses):
-        if await session.now_ms() - batch.content.results[-1].time > LEFT_COURSE_KEEP_MS:
-            return True
+        folder.refused.add(name)  # It waits, because her removal may have been a mistake.
         raise InvalidInputError(_("Some are for a course that you are no longer in."))
     slot = int(name.removeprefix(BATCHES), 16) % MAX_NUMBER
     try:

@@ -10,7 +10,20 @@ from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.quizzes.practice_results import list_practised_courses
 from lms_desktop.web.app import App
-from lms_desktop.web.elements import Element, banner, h, link, link_button, part, pill, row, rows
+from lms_desktop.web.elements import (
+    Effect,
+    Element,
+    banner,
+    button,
+    call,
+    h,
+    link,
+    link_button,
+    part,
+    pill,
+    row,
+    rows,
+)
 from lms_desktop.web.practice_folder import ROUNDS, UNSENT
 
 LIBRARY: Final = "lms_desktop.web.practice"
@@ -87,8 +100,24 @@ async def list_unsent(app: App) -> Element | None:
     """Say that the device has results which the school has not committed."""
     if not await _has_stored(app, UNSENT):
         return None
-    detail = (await app.practice_folder()).problem or _("They are sent while this page is open.")
-    return rows("", [row(_("Practice results"), detail, "", "quiz", pill(_("Saved on this device")))])
+    folder = await app.practice_folder()
+    detail = folder.problem or _("They are sent while this page is open.")
+    listed = rows("", [row(_("Practice results"), detail, "", "quiz", pill(_("Saved on this device")))])
+    if not folder.refused:
+        return listed
+    delete = button(_("Delete from this device"), call("practice.discard_refused"), kind="danger")
+    return h("div.stack", listed, h("div.actions", delete))
+
+
+async def discard_refused(app: App) -> Effect:
+    """Delete the results for courses that she has left. Any others still wait to be sent."""
+    folder = await app.practice_folder()
+    async with folder.sending:
+        await folder.write(dict.fromkeys(folder.refused))
+        folder.refused.clear()
+        folder.problem = ""
+    app.emit("uploads")
+    return Effect()
 
 
 async def send_results(app: App, *, is_leaving: bool = False) -> None:
