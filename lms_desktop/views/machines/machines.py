@@ -530,7 +530,7 @@ class MachinesPage(Page):
         prompt = ConfirmPrompt(
             _("Release the unsent work on {name}?").format(name=machine.name),
             f"{self._unsent_notice(machine)} {text}",
-            _("&Release"),
+            pgettext("unsent work", "&Release"),
             danger=True,
         )
         confirm(self, "machines.release_ask", prompt, self.messages, work)
