@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop import wire
-from lms_desktop.client.courses import announcements, course, drafts, extensions
+from lms_desktop.client.courses import announcements, course, drafts, extensions, published_files
 from lms_desktop.client.courses.published_files import clean_published_files
 from lms_desktop.client.courses.scheduled_files import clean_scheduled_files
 from lms_desktop.client.errors import FeatureUnavailableError
@@ -28,6 +28,7 @@ from tests.e2e.lab import HOUR_MS, Classroom, create_classroom, new_assignment, 
 from tests.e2e.laptop import Laptop, create_laptop_node, join_laptop
 from tests.node.launcher import node_command
 from tests.support.async_tests import async_test
+from tests.support.courses.earlier_uploads import read_drafts, upload_half_cleaned
 from tests.support.grades.gradebook import paste, percents, release
 from tests.support.inbox import load_inbox
 from tests.support.polling import eventually
@@ -233,4 +234,23 @@ async def test_files_that_were_published_before_the_update_lose_their_hidden_con
         for each in await drafts.list_drafts(teacher, course=room.course)
     ]
     assert {(await read(each))[0] for each in originals} == {contents["deck.pptx"], contents["sheet.docx"]}
+    assert [warning async for warning in clean_published_files(teacher)] == []
+
+
+@pytest.mark.parametrize("room", [3], indirect=True)
+@async_test
+async def test_interrupted_cleaning_keeps_the_original_and_is_still_reported(room, tmp_path):
+    teacher = room.instructor
+    versions = await upload_half_cleaned(drafts.publish, teacher, room.course, "Lecture", tmp_path)
+    await upgrade_rules_version(room.admin)
+    for step in ("send_edit", "save_checked"):
+        with (
+            patch.object(published_files, step, AsyncMock(side_effect=asyncio.CancelledError)),
+            pytest.raises(asyncio.CancelledError),
+        ):
+            _unseen = [warning async for warning in clean_published_files(teacher)]
+
+    (warning,) = [warning async for warning in clean_published_files(teacher)]
+    assert "Lecture" in warning
+    assert sorted(await read_drafts(teacher, room.course)) == sorted(versions)
     assert [warning async for warning in clean_published_files(teacher)] == []

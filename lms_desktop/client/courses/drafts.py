@@ -14,7 +14,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequ
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
@@ -61,6 +61,7 @@ from lms_desktop.school.courses.assignments import (
     Assignment,
     AssignmentEdit,
     AssignmentPublish,
+    AssignmentRow,
     get_assignment,
     list_assignments,
 )
@@ -74,7 +75,15 @@ from lms_desktop.school.courses.drafts import (
     schedule_commitment,
 )
 from lms_desktop.school.courses.earlier_schedules import list_earlier_schedules
-from lms_desktop.school.courses.materials import FileSet, Material, MaterialEdit, MaterialPublish, Preview
+from lms_desktop.school.courses.materials import (
+    FileSet,
+    Material,
+    MaterialEdit,
+    MaterialPublish,
+    MaterialRow,
+    Preview,
+    get_material,
+)
 from lms_desktop.school.courses.plan import list_plan_entries
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.courses.sections import Section, SectionPublish
@@ -239,14 +248,13 @@ async def without_hidden_content(
     folder = session.private_dir / f"cleaned-{new_plan_id()}"
     try:
         copies = {entry: await write_clean_copy(entry, folder, str(n)) for n, entry in enumerate(originals)}
-        original_id, earlier = await _find_originals(session, course, plan_id, originals)
+        target = await _find_originals(session, course, plan_id, title, originals)
+        original_id = target.plan_id
         try:
-            await _save_originals(
-                session, course, Placement(original_id, before=plan_id), title, originals, earlier
-            )
+            await _save_originals(session, course, target, plan_id, originals)
             yield [copies.get(entry, entry) for entry in files]
         except Exception, asyncio.CancelledError:
-            if earlier is None:  # Shielded, because a closing dialog can cancel its tasks again.
+            if target.earlier is None:  # Shielded, because a closing dialog can cancel its tasks again.
                 await asyncio.shield(_delete_lone_originals(session, course, plan_id, original_id))
             raise
     finally:
@@ -281,41 +289,72 @@ async def _checking_stored_files(
         yield reupload
 
 
+class _OriginalsDraft(NamedTuple):
+    """Where an item's originals go: a plan ID, the draft that has it now, and the title for a new one."""
+
+    plan_id: int
+    earlier: Draft[Content] | None
+    title: str
+
+
 async def _find_originals(
-    session: Session, course: int, plan_id: int, files: Sequence[CheckedFile]
-) -> tuple[int, Draft[Content] | None]:
-    """Return the plan ID for an item's originals, and the draft that holds files with these names, if any."""
-    identity = encode((plan_id, sorted(entry.file.name for entry in files)))
-    original_id = (int.from_bytes(hashlib.sha256(identity).digest()[:8]) >> 2) + 1
-    earlier = None
-    for entry in await session.query(list_plan_entries, course):
-        if entry.plan_id == original_id and entry.record:
-            earlier = next(
-                (d for d in await list_drafts(session, course=course) if d.number == entry.record), None
-            )
-            if earlier is None:  # Staff have published it.
-                original_id = new_plan_id()
-    return original_id, earlier
+    session: Session, course: int, plan_id: int, title: str, files: Sequence[CheckedFile]
+) -> _OriginalsDraft:
+    """Choose the draft for an item's originals. A new upload replaces the originals with the same names.
+
+    A file that the item already has does not. An earlier release may have made it from one of those, by
+    removing only some kinds of hidden content, and so it lacks the teacher's notes.
+    """
+    records = {entry.plan_id: entry.record for entry in await session.query(list_plan_entries, course)}
+
+    async def find_draft(record: int | None) -> Draft[Content] | None:
+        listed = await list_drafts(session, course=course) if record else ()
+        return next((draft for draft in listed if draft.number == record), None)
+
+    async def locate(identity: object, template: str) -> _OriginalsDraft:
+        original_id = (int.from_bytes(hashlib.sha256(encode(identity)).digest()[:8]) >> 2) + 1
+        earlier = await find_draft(records.get(original_id))
+        if earlier is None and records.get(original_id):  # Staff have published it.
+            original_id = new_plan_id()
+        short_title = title[: limits.MAX_TITLE_LENGTH - _TITLE_SUFFIX_LENGTH].rstrip()
+        return _OriginalsDraft(original_id, earlier, template.format(title=short_title))
+
+    names = sorted(entry.file.name for entry in files)
+    hashes = {entry.file.sha256 for entry in files}
+    originals = await locate((plan_id, names), _("{title} (original)"))
+    if originals.earlier is None or _hashes_of(originals.earlier.content) == hashes:
+        return originals
+    record = records.get(plan_id)
+    item = await find_draft(record) or await _find_published(session, record)
+    is_stored = any(entry.is_carried_over for entry in files) or (item and hashes & _hashes_of(item.content))
+    return await locate((plan_id, names, sorted(hashes)), _("{title} (copy)")) if is_stored else originals
+
+
+async def _find_published(session: Session, record: int | None) -> MaterialRow | AssignmentRow | None:
+    if record is None:
+        return None
+    materials = await session.query(get_material, record, session.person.number)
+    rows: Sequence[MaterialRow | AssignmentRow] = materials or await session.query(get_assignment, record)
+    return rows[0] if rows else None
+
+
+def _hashes_of(content: Content) -> set[bytes]:
+    files = get_files(content)
+    return {file.sha256 for file in files.files} if files else set()
 
 
 async def _save_originals(
-    session: Session,
-    course: int,
-    place: Placement,
-    title: str,
-    files: Sequence[CheckedFile],
-    earlier: Draft[Content] | None,
+    session: Session, course: int, target: _OriginalsDraft, before: int, files: Sequence[CheckedFile]
 ) -> None:
-    """Save files as a Staff only draft, which replaces `earlier`."""
-    await save_marks(session, course, {place.plan_id: StaffOnly.HIDDEN_CONTENT})
-    short_title = title[: limits.MAX_TITLE_LENGTH - _TITLE_SUFFIX_LENGTH].rstrip()
+    """Save files as a Staff only draft. A new one goes above the item with the plan ID `before`."""
+    await save_marks(session, course, {target.plan_id: StaffOnly.HIDDEN_CONTENT})
     await save_draft(
         session,
         course=course,
-        content=earlier.content if earlier else Material(_("{title} (original)").format(title=short_title)),
+        content=target.earlier.content if target.earlier else Material(target.title),
         files=files,
-        draft=earlier,
-        place=place,
+        draft=target.earlier,
+        place=Placement(target.plan_id, before=before),
         unchanged={entry.file.sha256 for entry in files},
     )
 

@@ -16,7 +16,14 @@ from msgspec.structs import replace
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.course import get_assignment, get_course, get_material
 from lms_desktop.client.courses.placement import new_plan_id
-from lms_desktop.client.courses.staff_only import find_unchecked, load_included, load_marks, save_checked
+from lms_desktop.client.courses.staff_only import (
+    find_cleaned,
+    find_unchecked,
+    load_included,
+    load_marks,
+    save_checked,
+    save_cleaned,
+)
 from lms_desktop.client.courses.stored_files import copy_all
 from lms_desktop.client.courses.versions import get_stored_files, send_edit
 from lms_desktop.client.errors import (
@@ -69,10 +76,13 @@ async def clean_published_files(session: Session) -> AsyncIterator[str]:
 async def _clean_course(
     session: Session, course_id: int, file_sets: Sequence[tuple[int, bytes]]
 ) -> AsyncIterator[str]:
-    unchecked = await find_unchecked(session, course_id, file_sets)
     materials = await session.query(list_materials, course_id, session.person.number)
     assignments = await session.query(list_assignments, course_id)
     items: list[_Item] = [*materials, *(row for row in assignments if row.quiz is None)]
+    current = [(_id_of(item), item.content.files.manifest) for item in items if item.content.files]
+    # An interrupted call has cleaned these without saying so, unless they are checked too.
+    cleaned_earlier = await find_cleaned(session, course_id, current)
+    unchecked = await find_unchecked(session, course_id, [*file_sets, *cleaned_earlier])
     checked = set()
     cleaned_titles = []
     uncleaned_titles = []
@@ -92,7 +102,7 @@ async def _clean_course(
         ):
             check = await _clean_item(session, item, suspects)
             checked |= {(_id_of(item), files.manifest), (_id_of(item), check.manifest)}
-            if check.manifest != files.manifest:
+            if check.manifest != files.manifest or (_id_of(item), files.manifest) in cleaned_earlier:
                 cleaned_titles.append(item.content.title)
             if check.has_hidden_content:
                 uncleaned_titles.append(item.content.title)
@@ -155,6 +165,7 @@ async def _replace_files(session: Session, item: _Item, plan_id: int, names: set
         copies = dict(zip(originals, cleaned, strict=True))
         uploaded = await drafts.upload_unencrypted(session, [copies.get(entry, entry) for entry in files])
         item_id = _id_of(item)
+        await save_cleaned(session, item.course, item_id, uploaded.manifest)
         is_material = isinstance(item, MaterialRow)
         current = await (get_material if is_material else get_assignment)(session, item_id)
         if current.content.files != item.content.files:  # Someone has replaced them meanwhile.

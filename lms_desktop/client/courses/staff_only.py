@@ -34,6 +34,10 @@ def _check_key(item_id: int, manifest: bytes) -> int:
     return int.from_bytes(sha256(b"checked/%d/" % item_id + manifest).digest()[:6])
 
 
+def _cleaned_key(item_id: int, manifest: bytes) -> int:
+    return int.from_bytes(sha256(b"cleaned/%d/" % item_id + manifest).digest()[:6])
+
+
 async def _load_history(session: Session, course_id: int) -> list[ImportHistory]:
     # Marks whose key has been lost belong to drafts that are lost too.
     records = await load_records(session, ImportHistory, course=course_id, skip_locked=True)
@@ -87,6 +91,19 @@ async def find_unchecked(
 async def save_checked(session: Session, course_id: int, file_sets: Collection[tuple[int, bytes]]) -> None:
     """Record that these files of published items need no further check for hidden content."""
     await _save_keys(session, course_id, {_check_key(*file_set) for file_set in file_sets})
+
+
+async def find_cleaned(
+    session: Session, course_id: int, file_sets: Collection[tuple[int, bytes]]
+) -> set[tuple[int, bytes]]:
+    """Return those of these pairs of an item's ID and a manifest hash that `save_cleaned` has had."""
+    keys = await _load_keys(session, course_id)
+    return {file_set for file_set in file_sets if _cleaned_key(*file_set) in keys}
+
+
+async def save_cleaned(session: Session, course_id: int, item_id: int, manifest: bytes) -> None:
+    """Record that the app, and not a teacher, is about to give a published item these files."""
+    await _save_keys(session, course_id, {_cleaned_key(item_id, manifest)})
 
 
 async def copy_included(

@@ -13,6 +13,7 @@ from pypdf.generic import ArrayObject
 
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses import drafts, materials
+from lms_desktop.client.courses.attachments import Attachments, StoredAttachments, with_kept_files
 from lms_desktop.client.courses.copy import copy_course, preview_copy
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.plan import load_plan
@@ -28,9 +29,10 @@ from lms_desktop.client.plan.bulk_publishing import publish_items, schedule_item
 from lms_desktop.school.courses.materials import Material
 from tests.documents import office_files
 from tests.documents.office_files import SECRET, TABLE, unzipped, with_embedded, workbook_of
-from tests.e2e.lab import COURSE
+from tests.e2e.lab import COURSE, DAY_MS
 from tests.support.async_tests import async_test
 from tests.support.courses.course_imports import import_new, read, titles
+from tests.support.courses.earlier_uploads import read_drafts, upload_half_cleaned
 from tests.support.files.course_exports import MoodleBackup, pack
 
 BOX = (10, 10, 90, 90)
@@ -217,6 +219,37 @@ async def test_a_draft_of_an_earlier_release_is_cleaned_when_it_is_published(cla
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("action", ["publish", "schedule", "add a file"])
+@async_test
+async def test_cleaning_a_file_again_keeps_the_teachers_original(classroom, tmp_path, action):
+    teacher = classroom.instructor
+    save = drafts.publish if action == "add a file" else drafts.save_draft
+    uploaded, half_cleaned = await upload_half_cleaned(save, teacher, classroom.course, "Deck", tmp_path)
+    item = await find(teacher, classroom.course, "Deck")
+    if action == "add a file":
+        row = await courses.get_material(teacher, item.record)
+        (tmp_path / "more.txt").write_text("More")
+        stored = StoredAttachments(classroom.course, item.plan_id, row.content.files, None)
+        new = Attachments([tmp_path / "more.txt"], ())
+        async with with_kept_files(teacher, stored, stored.names, new) as (paths, _unchanged):
+            await courses.edit_material(
+                teacher, material=row.material, replaces=row.revision, content=row.content, paths=paths
+            )
+    elif action == "publish":
+        await publish_all(teacher, classroom.course)
+    else:
+        await drafts.save_draft(
+            teacher,
+            course=classroom.course,
+            content=item.draft.content,
+            draft=item.draft,
+            publish_at=await teacher.now_ms() + DAY_MS,
+        )
+    assert not has_secret(await stored_file(teacher, classroom.course, "Deck"))
+    assert await original(teacher, classroom.course, "Deck") == uploaded
+    assert half_cleaned in await read_drafts(teacher, classroom.course)
+
+
 @async_test
 async def test_copies_of_an_earlier_release_are_cleaned_unless_the_teacher_chose(classroom, tmp_path):
     teacher = classroom.instructor
