@@ -33,7 +33,9 @@ from lms_desktop.client.report_cards.own_cards import load_own_cards
 from lms_desktop.client.session import Session
 from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import working_copies
+from lms_desktop.client.submissions.abandoned import list_archived_keys
 from lms_desktop.client.submissions.answer_autosaves import load_local_answers
+from lms_desktop.client.submissions.tested_files import read_tested_files
 from lms_desktop.client.tutor.conversations import list_course_exchanges
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.demo.nodes import DemoNode
@@ -41,17 +43,21 @@ from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.school.audit.retention import get_retention
 from lms_desktop.school.courses.announcements import list_announcement_readers
 from lms_desktop.school.courses.assignments import list_unseen_assignments
+from lms_desktop.school.lessons import QuestionRound, RoundItems
 from lms_desktop.school.machines.lifecycle import RulesUpgrade
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import RECORD_TYPES
 from lms_desktop.school.rules import COMMAND_SPECS, active_rules_version
+from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.trust.envelope import Envelope, ErasedPayload, decode_payload
 from lms_desktop.wire import added_fields, decode, encode
 
 RELEASES = Path(__file__).parents[1] / "releases"
 ARCHIVE_FILE, EXPECTED_FILE = "school.zip", "expected.json"
 UNSENT_TEXT = b"Submitted just before the power failed."
+_FIRST_VERSION_WITH_ALL_FIELDS = 4
+"""From this rules version on, `find_uncovered` requires the story to set each added field of a record."""
 
 
 class GoldenSchool(msgspec.Struct):
@@ -88,6 +94,8 @@ async def observe(node: DemoNode, golden: GoldenSchool) -> dict[str, Any]:
         | await _unfinished_work(student, golden.ids)
         | await _class_records(staff, student, golden.ids)
         | await _changes_and_dialogues(staff, student, golden.ids)
+        | await _runs_and_rounds(staff, student, golden.ids)
+        | await _locked_drafts(node, golden)
     )
     for reader, session in {"staff": staff, "student": student}.items():
         book = await load_gradebook(session, course=golden.ids["course"])
@@ -135,13 +143,16 @@ async def _course_content(staff: Session, ids: dict[str, int]) -> dict[str, Any]
         "tutor": [exchange.text for exchange in await list_course_exchanges(staff, course=ids["course"])],
     }
     for name, kind in RECORD_TYPES.items():
-        seen[f"records: {name}"] = sorted(
-            [
-                _hash(encode(record.content))
-                for key in ("course", "next course", "tutor group")
-                for record in await load_records(staff, kind, course=ids[key])
-            ]
-        )
+        contents = [
+            record.content
+            for key in ("course", "next course", "tutor group")
+            for record in await load_records(staff, kind, course=ids[key])
+        ]
+        seen[f"records: {name}"] = sorted(_hash(encode(content)) for content in contents)
+        for field, added in added_fields(kind).items():
+            if added.version >= _FIRST_VERSION_WITH_ALL_FIELDS:
+                uses = sum(getattr(content, field) != added.default for content in contents)
+                seen[f"records with {name}.{field}"] = uses
     return seen
 
 
@@ -211,6 +222,46 @@ async def _changes_and_dialogues(staff: Session, student: Session, ids: dict[str
             source.author for each in exchanges for source in each.sources if source.author
         ],
     }
+
+
+async def _runs_and_rounds(staff: Session, student: Session, ids: dict[str, int]) -> dict[str, Any]:
+    """Use the hashes and nested encodings of rules version 4, which its frozen formats show only as bytes."""
+    if "concurrent" not in ids:  # The stories before 0.7.0 have none of this.
+        return {}
+    course_id = ids["course"]
+    program = await load_grading_list(staff, assignment=ids["program"])
+    (collected,) = (row for row in program.rows if row.versions)
+    assert collected.latest_grade is not None
+    submitted = await open_submission(staff, version=collected.versions[0])
+    files = {file.name: await submitted.read(file) for file in submitted.files}
+    tested = await read_tested_files(staff, ids["program"], files, submitted.run_marks)
+    workspace = Workspace(student, await course.get_assignment(student, ids["program"]))
+    await asyncio.to_thread(working_copies.restore, student)
+    await workspace.open()
+    (played,) = await load_records(staff, QuestionRound, course=course_id)
+    versions = await student.query(list_submission_versions, ids["concurrent"], student.person.number)
+    exchanges = await list_course_exchanges(staff, course=course_id)
+    return {
+        "submitted output": sorted(files.keys() - tested.keys()),
+        "workspace output": sorted(workspace.state.output_names(workspace.row.content)),
+        "scores of the current tests": [
+            score.selection.tests.hex()
+            for score in collected.latest_grade.scores
+            if score.selection and score not in collected.outdated_scores
+        ],
+        "round": [item.text for item in decode(RoundItems, played.content.inline)],
+        "current of two concurrent versions": [row.number for row in versions if row.is_current],
+        "examples": sum(exchange.is_example for exchange in exchanges),
+    }
+
+
+async def _locked_drafts(node: DemoNode, golden: GoldenSchool) -> dict[str, Any]:
+    if "concurrent" not in golden.ids:
+        return {}
+    student = await golden.sign_in(node, "yusuf")
+    keys = await list_archived_keys(student)
+    student.sign_out()
+    return {"keys of locked drafts": [_hash(encode(row)) for row in keys]}
 
 
 async def _unfinished_work(student: Session, ids: dict[str, int]) -> dict[str, Any]:

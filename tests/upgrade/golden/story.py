@@ -37,7 +37,6 @@ from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.cohorts.memberships import correct_dates, load_dated_members
 from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
 from lms_desktop.client.courses.key_rotation import build_staff_change, load_newest_keys, load_next_number
-from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.scheme import load_latest_scheme, store_scheme
 from lms_desktop.client.courses.staff import save_group, set_staff
 from lms_desktop.client.courses.terms import load_terms, new_term, save_terms
@@ -94,6 +93,7 @@ from lms_desktop.client.rollover.course_setup import set_up_courses
 from lms_desktop.client.rollover.planning import RolloverChoices
 from lms_desktop.client.rollover.starting import preview_rollover, start_next_year
 from lms_desktop.client.session import CommandRef, Role, Session
+from lms_desktop.client.signin.signin import sign_in
 from lms_desktop.client.submissions import claims, receipts, student_assignment, submit, working_copies
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
 from lms_desktop.client.submissions.partners import name_partner
@@ -115,7 +115,6 @@ from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen, S
 from lms_desktop.school.courses.courses import Course, CourseSetStaff
 from lms_desktop.school.courses.key_holders import CourseConfirmKit, list_staff_access
 from lms_desktop.school.courses.materials import Material
-from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.courses.student_keys import StudentKeyConfirm
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, to_local
@@ -190,6 +189,7 @@ from tests.support.quizzes.practice import practise, publish_practice, skill_que
 from tests.support.quizzes.quiz_items import GUIDED, ITEMS, sample_quiz
 from tests.support.recovery.backups import start_epoch_in_place
 from tests.support.recovery.orphans import abandoned_history
+from tests.support.recovery.saved_work import open_answer
 from tests.support.recovery.waits import pass_wait
 from tests.support.small_school.gradebook import seed_gradebook
 from tests.support.small_school.programming import seed_programming, start_workspace
@@ -275,23 +275,32 @@ class Story:
         await wait_for_voters(self.room.school.nodes)
 
     async def _recover_from_disaster(self) -> None:
-        """Lose a submission, which its receipt proves, and an announcement, which stays an orphan."""
+        """Lose a submission, which its receipt proves, an announcement, and the keys of a draft."""
         room = self.room
         async with abandoned_history(room):
             version = await self._submit(self.mia, room.assignment, self.file("lost.txt"))
             receipt = await receipts.load_receipt(self.mia, version=version)
             await announcements.publish(self.staff, course=self.course, content=Announcement("Lost", "Text"))
+            await self._write_under_new_keys()
             self.node.stop()
             for path in self.node.data.glob("outbox.db*"):  # or it would send the submission again
                 path.unlink()
             await self.node.restart()
         await wait_for_voters(room.school.nodes)
-        self.admin, self.staff, self.mia = [
-            await lab.sign_in(room.school, name) for name in ("ines", "omar", "mia")
+        self.admin, self.staff, self.mia, self.yusuf = [
+            await lab.sign_in(room.school, name) for name in ("ines", "omar", "mia", "yusuf")
         ]
         await claims.send_claim(self.mia, receipt.raw)
         await extensions.close_assignment(self.staff, assignment=room.assignment)
         await archive_assignment(self.staff, assignment=room.assignment)
+
+    async def _write_under_new_keys(self) -> None:
+        """The repair discards Yusuf's new keys, so backups have them beside his locked draft."""
+        passphrase = await change_passphrase(self.yusuf, self.room.passphrase("yusuf"))
+        elsewhere = self.room.school.folder / "another account"
+        yusuf = await sign_in(self.node.link, username="yusuf", passphrase=passphrase, user_data=elsewhere)
+        await open_answer(self.room, yusuf, "Locked by the repair.")
+        yusuf.sign_out()
 
     async def _manage_school(self) -> None:
         admin, status = self.admin, await self.admin.status()
@@ -418,8 +427,19 @@ class Story:
         (self.documents / "arrival.lms").write_bytes(encode(arrival))
         await self._accept_held_work(now)
         await self._work_in_a_pair()
+        await self._submit_from_two_computers()
         reading = replace(self._assignment("Reading"), due=now - DAY, submission_type=SubmissionType.NONE)
         await course.add_assignment(self.staff, course=self.course, content=reading)
+
+    async def _submit_from_two_computers(self) -> None:
+        """Neither version has seen the other. From rules version 4, the one that was made last is current."""
+        assignment, now = await self._publish("concurrent"), await self.mia.now_ms()
+        for data, saved_at in ((b"Made first.", now - 2000), (b"Made last.", now - 1000)):
+            contents = [(FileEntry("answer.txt", len(data), sha256(data).digest()), data)]
+            item = await submit.submit_contents(
+                self.mia, assignment, self.mia.person.number, contents, saved_at=saved_at, replaces=None
+            )
+            await self.mia.wait_for_outcome(item, "")
 
     async def _work_in_a_pair(self) -> None:
         folder = self.file("poster.txt").parent
@@ -582,7 +602,7 @@ class Story:
         await mark_lesson(self.staff, self.course, LessonKey(await school_today(self.staff)), marks)
 
     async def _sit_exam(self) -> None:
-        """Mia gives every solution. Yusuf changes the first part of each."""
+        """Mia gives every solution. Yusuf changes the first part of each, and clears his first answer."""
         staff, key, students = self.staff, sample_quiz(settings=EXAM), (self.mia, self.yusuf)
         numbers = [student.person.number for student in students]
         bank = ItemBank(staff, self.course)
@@ -614,6 +634,8 @@ class Story:
                 elif prompt.kind == "file_upload":
                     upload = await upload_response_file(student, quiz, self.file("drawing.txt"), ())
                     attempt.answer(Response(prompt.item, files=(upload,)))
+            if student is self.yusuf:
+                attempt.answer(Response(next(iter(attempt.responses))))
             write_essay(attempt, "The axis is tilted.")
             await attempt.save()
             await attempt.checkpoint()
@@ -720,11 +742,11 @@ class Story:
 
     async def _teach_a_lesson(self) -> None:
         staff = self.staff
-        items = (await load_plan(staff, self.course)).items
-        work = next(item for item in items if item.record and item.kind is ItemKind.ASSIGNMENT)
-        for item in (work, items[-1]):
-            await teaching.show_item(staff, self.course, item.plan_id)
+        for title in ("warm-up", "exercise"):  # The second names the first as earlier work.
+            plan_id = await drafts.find_plan_id(staff, self.course, await self._publish(title))
+            await teaching.show_item(staff, self.course, plan_id)
         await teaching.ask(staff, self.course, bank_question(illustrated_question()))
+        await answer_poll(self.mia, 1)  # Her next answer lists this one.
         first = await answer_poll(self.mia, 0)
         await teaching.ask_again(staff, await count_poll(staff, first))
         await teaching.reveal(staff, await answer_poll(self.mia, 1))
@@ -763,9 +785,10 @@ class Story:
                 await workspace.sync(checkpoint=True)
         if staff.rules_version >= 4:
             await self._collect_and_score(program)
-        await records.save_record(
-            staff, LoweredHand(1), course=self.course, assignment=program, student=mia.person.number
-        )
+        for subject in (program, 0):  # A hand in the lesson's bar is about no assignment.
+            await records.save_record(
+                staff, LoweredHand(1), course=self.course, assignment=subject, student=mia.person.number
+            )
         quiz = self.ids["open quiz"] = await publishing.publish_quiz(
             staff, self.course, self._assignment("Quiz"), sample_quiz("essay")
         )
