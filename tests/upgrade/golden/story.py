@@ -126,6 +126,7 @@ from lms_desktop.school.gradebook.gradebook import (
 from lms_desktop.school.grading.rewrap import RewrapRequest
 from lms_desktop.school.home_access.devices import DeviceKind, DeviceRenew
 from lms_desktop.school.import_history import ImportHistory
+from lms_desktop.school.lessons import list_recent_polls
 from lms_desktop.school.machines.lifecycle import KitRecovery, RulesUpgrade, SchoolEdit, Void
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.people.appearance import AppearanceSet
@@ -751,7 +752,11 @@ class Story:
         await teaching.ask_again(staff, await count_poll(staff, first))
         await teaching.reveal(staff, await answer_poll(self.mia, 1))
         await teaching.ask(staff, self.course, number_question("Half of 4?", "2"))
-        await teaching.close_poll(staff, await answer_poll(self.mia, "2"))
+        poll = await answer_poll(self.mia, "2")
+        (asked,) = await staff.query(list_recent_polls, self.course, 1)
+        await teaching.close_poll(staff, poll)
+        elsewhere = await lab.sign_in(self.room.school, "omar")  # This step crosses it, and is set aside.
+        await save_record(elsewhere, poll.content, course=self.course, slot=poll.id, parts=(asked.item,))
         await start_round(staff, self.course, 2, seconds=30)
         await teaching.end_round(staff, await answer_poll(self.mia, 1))
 
