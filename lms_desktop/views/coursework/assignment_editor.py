@@ -1,5 +1,6 @@
 """Edits an assignment or a discussion with its rubric and tests."""
 
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 
@@ -38,13 +39,29 @@ class AssignmentEditor(CourseworkEditor):
 
     def __init__(self, page: Page, tabs: CourseworkTabs, data: EditorData, place: Placement) -> None:
         super().__init__(page, tabs, data, place)
-        work = data.work
-        is_published = data.work.row is not None
         self._has_tests = isinstance(data.suite, str) or bool(data.suite.cases)  # perhaps unreadable ones
         self._settings = self._create_settings()
-        self.add_settings(_(work.content.kind.wording.settings_title), self._settings)
         # Saving the tests updates the rubric, so they are last.
         self._parts: dict[Tab, RubricForm | SuiteForm] = {}
+
+    async def finish_building(self, pause: Callable[[], Awaitable[None]]) -> None:
+        await pause()
+        self._add_parts()
+        await pause()
+        # No pause may follow, because autosaved input must be restored to forms that are connected.
+        self.add_settings(_(self.work.content.kind.wording.settings_title), self._settings)
+        self.autosave(*self._parts.values())
+        self.details.points.textChanged.connect(self._follow_points)
+        self.details.grading.currentIndexChanged.connect(self._follow_points)
+        if Tab.TESTS in self._parts:
+            self._autosaves[self._parts[Tab.TESTS]].changed.connect(self._keep_edited_tests)
+        self._follow_points()
+
+    def _add_parts(self) -> None:
+        tabs = self.tabs
+        data = self.data
+        work = data.work
+        is_published = work.row is not None
         if isinstance(data.rubric, str):
             tabs.fill_scrolling(Tab.RUBRIC, Banner(data.rubric, "danger"), None)
         else:
@@ -67,12 +84,6 @@ class AssignmentEditor(CourseworkEditor):
                 self, self.context, work.course, work.content, data.suite, is_published=is_published
             )
             tabs.fill_scrolling(Tab.TESTS, self._parts[Tab.TESTS])
-        self.autosave(*self._parts.values())
-        self.details.points.textChanged.connect(self._follow_points)
-        self.details.grading.currentIndexChanged.connect(self._follow_points)
-        if Tab.TESTS in self._parts:
-            self._autosaves[self._parts[Tab.TESTS]].changed.connect(self._keep_edited_tests)
-        self._follow_points()
 
     def _create_settings(self) -> SubmissionForm | TopicForm:
         if self.work.content.kind.has_posts:

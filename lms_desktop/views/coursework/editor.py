@@ -1,7 +1,7 @@
 """The editing tabs that assignments and quizzes share, and the one bar that saves them all."""
 
 import dataclasses
-from collections.abc import Awaitable, Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Self
@@ -169,6 +169,9 @@ class CourseworkEditor(QWidget):
                 lambda: self.tasks.start(self._load_submission_list(), key="submission_list")
             )
 
+    async def finish_building(self, pause: Callable[[], Awaitable[None]]) -> None:
+        """Fill the tabs that the constructor left, awaiting `pause` in between. Call it once, before use."""
+
     def _build_bar(self) -> None:
         self.error_banner = FormErrorBanner(self.tabs)
         self._restored = vbox()
@@ -226,7 +229,7 @@ class CourseworkEditor(QWidget):
 
     def is_edited(self, form: QWidget) -> bool:
         """Return whether a form has unsaved input."""
-        return self._autosaves[form].has_changes
+        return form in self._autosaves and self._autosaves[form].has_changes
 
     @property
     def has_changes(self) -> bool:

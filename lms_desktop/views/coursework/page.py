@@ -264,7 +264,7 @@ class CourseworkPage(Page):
         editor = self.editor
         is_idle = editor is None or not (editor.has_changes or QApplication.activeModalWidget())
         if self._needs_new_editor or (is_idle and data != (editor and editor.data)):
-            self._build_editor(data)
+            await self._build_editor(data)
         self.tabs.hide_empty(*self.editor.hidden_tabs if self.editor else ())
         self._mark_primary_action()
         await self._yield_if_hidden()
@@ -355,7 +355,7 @@ class CourseworkPage(Page):
             self.discussion.refresh()
         self.tabs.fill(Tab.POSTS, self.discussion)
 
-    def _build_editor(self, data: EditorData | None) -> None:
+    async def _build_editor(self, data: EditorData | None) -> None:
         if self.editor is not None:
             self.editor.stop()
         clear_layout(self._footer)
@@ -378,6 +378,9 @@ class CourseworkPage(Page):
             self.editor.discarded.connect(self._on_discarded)
             self.editor.outdated.connect(self._on_outdated)
             self._footer.addWidget(self.editor)
+            self._needs_new_editor = True  # in case another load cancels this one half way
+            await self.editor.finish_building(self._yield_if_hidden)
+            self._needs_new_editor = False
             self.editor.update_bar()
 
     def _on_saved(self, is_published: bool) -> None:

@@ -1,5 +1,6 @@
 """An instructor's dashboard, and the part of it that administrators who teach have too."""
 
+import asyncio
 from collections import Counter
 from collections.abc import Sequence
 from functools import partial
@@ -298,6 +299,8 @@ class InstructorDashboard(TeachingDashboard):
         overview = await api.load_instructor_overview(self.session, self.shown_announcement_ids)
         self.show_loaded(partial(self.show_overview, overview, pending))
         self.refresh_after(item.due for item in overview.to_grade)
+        if not self.is_loaded:
+            await asyncio.sleep(0)  # Building the cards and laying them out would together stall the window.
         self.attention.schedule()
 
     def show_overview(self, overview: api.InstructorOverview, pending: Sequence[Approval]) -> None:

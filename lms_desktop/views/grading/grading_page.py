@@ -201,7 +201,7 @@ class GradingPage(Page):
             heading, self._groups, self.menu.button, self._next_button, self._release_button, stretch=0
         )
         content.setLayout(vbox(header, self._claims, splitter, gap=12, margins=(12, 10, 12, 10), stretch=2))
-        self.set_content(content)
+        self.set_content_later(content)
         for key, action in {
             "J": lambda: self.move_selection(1),
             "K": lambda: self.move_selection(-1),

@@ -1,12 +1,13 @@
 """The base class of signed-in pages, with the routes and shared context that they use."""
 
+import asyncio
 from collections.abc import Callable, Coroutine, Iterable, Sequence
 from dataclasses import dataclass, field
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from PySide6.QtCore import Qt, QTimer, Signal
-from PySide6.QtWidgets import QProgressBar, QStackedLayout, QWidget
+from PySide6.QtWidgets import QProgressBar, QStackedLayout, QTabWidget, QWidget
 
 from lms_desktop.client.errors import ClientError, SignedOutError, UnpublishedError, UpdateRequiredError
 from lms_desktop.client.formatting import now_ms
@@ -190,6 +191,7 @@ class Page(QWidget):
         """Holds the loading indicator or error until the content has loaded."""
         self._stack.addWidget(wrap_layout(self._placeholder))
         self._content: QWidget | None = None
+        self._waiting_content: QWidget | None = None
         self._loading_timer = QTimer(self, singleShot=True, interval=LOADING_INDICATOR_DELAY_MS)
         self._loading_timer.timeout.connect(lambda: self._show_placeholder(_loading_indicator()))
         self._reload_timer = ReloadTimer(
@@ -201,6 +203,22 @@ class Page(QWidget):
         """Set the widget to show once `load` has succeeded."""
         self._content = content
         self._stack.addWidget(content)
+
+    def set_content_later(self, content: QWidget) -> None:
+        """Like `set_content`, for a large widget. Styling it as soon as it is built would stall the window.
+
+        It joins the page just before the first `load`.
+        """
+        self._waiting_content = content
+
+    def _add_waiting_content(self) -> None:
+        if self._waiting_content is not None:
+            self.set_content(self._waiting_content)
+            self._waiting_content = None
+
+    def find_tabs(self) -> QTabWidget | None:
+        """Return the page's tab widget, if it has one."""
+        return (self._waiting_content or self).findChild(QTabWidget)
 
     async def load(self) -> None:
         """Fetch the page's data and update its widgets. The base class reports any exception."""
@@ -299,6 +317,7 @@ class Page(QWidget):
         self._loading_timer.stop()
         self._reload_timer.stop()
         self._deadline_timer.stop()
+        self._add_waiting_content()  # so that it is deleted with the page
         self.on_leave()
         self.tasks.cancel()
 
@@ -316,6 +335,9 @@ class Page(QWidget):
 
     async def _load(self, changes: ChangeSet | None = None) -> None:
         self._needs_full_load = True  # stays set if this fails or is cancelled
+        if self._waiting_content is not None:
+            await asyncio.sleep(0)
+            self._add_waiting_content()
         try:
             await (self.load() if changes is None else self.apply_changes(changes))
         except SignedOutError:

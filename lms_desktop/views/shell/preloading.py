@@ -31,6 +31,7 @@ _SHARED_MODULES: Final = (
     "lms_desktop.views.annotations.annotated_view",
     "lms_desktop.client.programming.copies",
     "lms_desktop.views.submissions.assignment_page",
+    "lms_desktop.views.programming.editor_page",
 )
 _STAFF_MODULES: Final = (
     "lms_desktop.views.coursework.actions",

@@ -95,7 +95,7 @@ class SchoolSettingsPage(Page):
         footer = hbox(self._save_button, self._discard_button, None)
         title_label = label(_("School settings"), "display")
         form.setLayout(vbox(title_label, self.tabs, footer, margins=(24, 16, 24, 12), stretch=1))
-        self.set_content(form)
+        self.set_content_later(form)
         self._autosave = FormAutosave(form, context, "settings")
         self._autosave.changed.connect(self._update_discard_button)
         footer.addWidget(self._autosave.notice)

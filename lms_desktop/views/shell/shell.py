@@ -315,7 +315,7 @@ class Shell(QWidget):
             self._show_page(self._route)
 
     def _page_tabs(self) -> QTabWidget | None:
-        return self.page.findChild(QTabWidget) if self.page is not None else None
+        return self.page.find_tabs() if self.page is not None else None
 
     def _show_page(self, route: Route) -> None:
         page_class = import_page(*PAGES[route.name])

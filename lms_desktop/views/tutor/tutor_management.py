@@ -128,7 +128,7 @@ class TutorManagementPage(Page):
                 stretch=3,
             )
         )
-        self.set_content(content)
+        self.set_content_later(content)
 
     def _settings_table(self) -> Table[TutorSettingRow]:
         zone = self.context.zone

@@ -33,6 +33,7 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.courses.announcements import AnnouncementDialog
 from lms_desktop.views.courses.posting import PostedItem, post_to_courses
+from lms_desktop.views.coursework.assignment_editor import AssignmentEditor
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import DAY_MS, HOUR_MS
@@ -404,3 +405,19 @@ def test_a_course_copy_names_everything_that_it_left_out(omar: Actor, monkeypatc
     report = omar.find("toast.details_text").toPlainText()
     assert len(details.materials) > 1
     assert all(row.content.title in report for row in details.materials)
+
+
+def test_a_reload_replaces_an_editor_that_is_half_built(omar: Actor) -> None:
+    add_parts = AssignmentEditor._add_parts
+    editors = []
+
+    def add_parts_and_reload(editor: AssignmentEditor) -> None:
+        add_parts(editor)
+        editors.append(editor)
+        if len(editors) == 1:
+            asyncio.get_running_loop().call_soon(editor.page.refresh)
+
+    with patch.object(AssignmentEditor, "_add_parts", add_parts_and_reload):
+        editor = open_new(omar, first_course(omar))
+    assert editors[1:] == [editor]
+    assert tab_titles(omar) == ["Details", "Rubric", "Settings"]

@@ -29,3 +29,12 @@ def test_pages_outside_the_sidebar_have_their_own_window_title(open_app: OpenApp
         ines.window.shell.navigate(Route(name))
         ines.settle()
         assert ines.window.windowTitle().startswith(title)
+
+
+def test_back_returns_to_the_same_tab_of_school_settings(open_app: OpenApp) -> None:
+    ines = open_app("A").sign_in("ines")
+    ines.press("nav.school_settings")
+    ines.page.tabs.setCurrentIndex(2)
+    ines.window.shell.navigate(Route("next_year"))
+    ines.press("header.back")
+    assert ines.page.tabs.currentIndex() == 2
