@@ -101,7 +101,7 @@ class StudentMessagesPage(ThreadPage):
         new = button(_("&New message ..."), "questions.new", icon_name="plus", on_click=self._compose)
         head = hbox(label(_("Messages"), "display"), None, self.save, new)
         content.setLayout(vbox(head, split, gap=12, margins=(24, 20, 24, 20), stretch=1))
-        self.set_content(content)
+        self.set_content_later(content)
         self.show_placeholder()
 
     async def load(self) -> None:
