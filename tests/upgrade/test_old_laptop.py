@@ -132,8 +132,9 @@ async def test_files_that_were_scheduled_before_the_update_lose_their_hidden_con
             )
     await upgrade_rules_version(room.admin)
 
-    (warning,) = [warning async for warning in clean_scheduled_files(teacher)]
-    assert warning.startswith("“marks.xlsx” is no longer scheduled.")
+    cancelled, cleaned = [warning async for warning in clean_scheduled_files(teacher)]
+    assert cancelled.startswith("“marks.xlsx” is no longer scheduled.")
+    assert "hidden content of their files: deck.pptx. " in cleaned
     (scheduled,) = [
         each for each in await drafts.list_drafts(teacher, course=room.course) if each.row.scheduled_at
     ]
@@ -172,8 +173,9 @@ async def test_hidden_content_that_is_due_before_an_instructor_signs_in_is_held_
         await drafts.publish_overdue(teacher, course=room.course)
     assert (await published()).keys() == {"table.xlsx"}
 
-    (warning,) = [warning async for warning in clean_scheduled_files(teacher)]
-    assert warning.startswith("“marks.xlsx” is no longer scheduled.")
+    cancelled, cleaned = [warning async for warning in clean_scheduled_files(teacher)]
+    assert cancelled.startswith("“marks.xlsx” is no longer scheduled.")
+    assert "hidden content of their files: deck.pptx. " in cleaned
 
     async def has_deck() -> bool:
         return "deck.pptx" in await published()

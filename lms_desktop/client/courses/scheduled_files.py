@@ -4,10 +4,11 @@ Storage nodes can publish a scheduled draft only exactly as it was saved, so the
 an instructor's app has cleaned it.
 """
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from contextlib import suppress
 
 from lms_desktop.client.courses import drafts
+from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.drafts import Content, Draft
 from lms_desktop.client.courses.staff_only import load_marks, save_included
 from lms_desktop.client.courses.stored_files import HELD_BACK_HINT, HiddenContentError, check_stored_files
@@ -24,7 +25,7 @@ from lms_desktop.school.import_history import StaffOnly
 
 
 async def clean_scheduled_files(session: Session) -> AsyncIterator[str]:
-    """Clean those drafts, or cancel their schedules. Yield a warning for each one that is cancelled.
+    """Clean those drafts, or cancel their schedules. Yield what the instructor should know about both.
 
     It is safe to cancel and to repeat. A draft whose files cannot be read now is left for the next call.
 
@@ -38,19 +39,33 @@ async def clean_scheduled_files(session: Session) -> AsyncIterator[str]:
     draft_ids = {row.draft for row in rows}
     for course_id in dict.fromkeys(row.course for row in rows):
         passed: set[bytes] = set()
+        cleaned_titles = []
         for draft in await drafts.list_drafts(session, course=course_id):
             hashes = await drafts.find_undecided_files(session, draft) if draft.number in draft_ids else set()
             if not hashes:
                 continue
             with suppress(CannotDecryptError, CommandRejectedError, InvalidFileError, NodeRequestError):
                 try:
-                    if not await _replace_files(session, draft):
+                    if await _replace_files(session, draft):
+                        cleaned_titles.append(draft.content.title)
+                    else:
                         passed |= hashes
                 except HiddenContentError as error:
                     await drafts.save_draft(session, course=course_id, content=draft.content, draft=draft)
                     cancelled = _("“{title}” is no longer scheduled.").format(title=draft.content.title)
                     yield f"{cancelled} {error.message} {error.hint}"
+        if cleaned_titles:
+            yield await _describe_cleaning(session, course_id, cleaned_titles)
         await save_included(session, course_id, passed)  # so that no later call reads them again
+
+
+async def _describe_cleaning(session: Session, course_id: int, titles: Sequence[str]) -> str:
+    text = _(
+        "In {course}, students will get these scheduled items without the notes or other hidden content of "
+        "their files: {titles}. Each original is below its item, as a Staff only draft."
+    )
+    course = await get_course(session, course_id)
+    return text.format(course=course.content.title, titles=", ".join(titles))
 
 
 async def _replace_files(session: Session, draft: Draft[Content]) -> bool:
