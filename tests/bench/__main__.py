@@ -21,17 +21,12 @@ from tests.bench.against import PAIRS, PAIRS_QUICK, MeasurementError, compare, f
 MODULES = {
     "answers": "tutor.answers",
     "app": "startup.app",
-    "attendance": "classroom.attendance",
-    "attention": "classroom.attention",
     "autograde": "classroom.autograde",
     "checking": "tutor.checking",
-    "checks": "cluster.checks",
-    "citations": "tutor.citations",
     "cluster": "cluster.cluster",
     "computers_off": "cluster.computers_off",
     "conversations": "tutor.conversations",
     "demo": "startup.demo",
-    "demo_answer": "startup.demo_answer",
     "everything": "everything",
     "exam": "classroom.exam",
     "failover": "cluster.failover",
@@ -50,15 +45,11 @@ MODULES = {
     "rush": "cluster.rush",
     "safety": "tutor.safety",
     "safety_languages": "tutor.safety_languages",
-    "sample_replies": "tutor.sample_replies",
     "school_year": "school_year",
     "spelling": "startup.spelling",
     "stalls": "cluster.stalls",
-    "terms": "classroom.terms",
-    "typed_tests": "classroom.typed_tests",
     "upgrade": "cluster.upgrade",
     "whole_class": "tutor.whole_class",
-    "worker_memory": "tutor.worker_memory",
 }
 """The module of each benchmark, relative to this package."""
 
@@ -70,12 +61,10 @@ def main() -> int:
     parser.add_argument("--long", action="store_true", help="run the ten-minute variant (failover)")
     parser.add_argument("--frozen", action="store_true", help="measure a frozen computer (school_year)")
     parser.add_argument("--aged", action="store_true", help="measure a five-year-old school (school_year)")
-    parser.add_argument("--disk", action="store_true", help="measure on a model of a hard disk (school_year)")
     parser.add_argument(
         "--folder",
         type=Path,
-        help="the data to use (answers, attention, checking, everything, indexing, languages, paper, "
-        "revision, typed_tests)",
+        help="the data to use (answers, checking, everything, indexing, languages, paper, revision)",
     )
     parser.add_argument("--steps", metavar="PATTERN", help="time only the matching steps (everything)")
     parser.add_argument("--sizes", metavar="LIST", help="the schools, such as usual,large (everything)")
@@ -103,7 +92,7 @@ def main() -> int:
     if arguments.folder:
         bench_options["folder"] = arguments.folder.resolve()
     if arguments.against is not None:
-        flags = ("quick", "long", "frozen", "aged", "disk")
+        flags = ("quick", "long", "frozen", "aged")
         options = [f"--{name}" for name in flags if getattr(arguments, name)]
         options += [f"--{name}={value}" for name, value in bench_options.items()]
         pairs = arguments.pairs or (PAIRS_QUICK if arguments.quick else PAIRS)
@@ -123,8 +112,6 @@ def main() -> int:
     measure = module.measure_frozen if arguments.frozen else module.measure
     if arguments.aged:
         measure = module.measure_aged
-    if arguments.disk:
-        measure = module.measure_disk
     metrics: Mapping[str, float] = (
         module.measure_long() if arguments.long else measure(arguments.quick, **bench_options)
     )

@@ -25,9 +25,6 @@ Metrics:
     member_disk_mb: The member's tables and log.
 
 With `--aged`, it compares a school's fifth year with its first. See `aged.py`.
-
-With `--disk`, it measures a start, a join and a backup on a model of a hard disk. See `disk.py`. All builds
-share that school in `LMS_BENCH_SCHOOLS`, so the oldest must run first, as it does with `--against`.
 """
 
 import asyncio
@@ -45,7 +42,7 @@ from pathlib import Path
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import create_demo_nodes
 from tests.bench.against import ROOT
-from tests.bench.school_year import aged, disk, disk_school
+from tests.bench.school_year import aged
 from tests.bench.school_year.builder import DUE_AFTER_MS, FULL, QUICK, YearSize, build_school
 from tests.bench.school_year.school import NODE_COMMAND, TIMEOUT_S, SchoolYear, cpu_ms, running_leader
 from tests.support.fast_kdf import derive_quickly, use_kdf
@@ -71,18 +68,6 @@ def measure_aged(quick: bool) -> Mapping[str, float]:
     use_kdf(derive_quickly)
     with tempfile.TemporaryDirectory(prefix="lms-bench-") as scratch:
         return asyncio.run(aged.measure_ages(Path(scratch), aged.QUICK if quick else aged.FULL))
-
-
-def measure_disk(quick: bool) -> Mapping[str, float]:
-    """Return the metrics of `disk.py`."""
-    use_kdf(derive_quickly)
-    size = disk_school.QUICK if quick else disk_school.FULL
-    with tempfile.TemporaryDirectory(prefix="lms-bench-") as scratch:
-        source = Path(os.environ.get("LMS_BENCH_SCHOOLS", scratch), f"disk-week-{size.weeks}")
-        if not (source / SchoolYear.FILE).exists():
-            shutil.rmtree(source, ignore_errors=True)
-            asyncio.run(disk_school.build_disk_school(source, size))
-        return asyncio.run(disk.measure_costs(shutil.copytree(source, Path(scratch, "copy"))))
 
 
 def ensure_school(cache: Path, size: YearSize) -> Path:

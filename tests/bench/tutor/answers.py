@@ -12,8 +12,8 @@ and `expected`, a regular expression. Without `--folder`, a small built-in cours
 
 Every other response is bad, as is any with a safety message.
 
-A folder without `questions.csv` holds public question sets (see `marked_answers`), or checkouts of the
-OpenStax books that `books/*.toml` name, whose chapters are imported (see `summarize_book`).
+A folder without `questions.csv` holds checkouts of the OpenStax books that `books/*.toml` name, whose
+chapters are imported (see `summarize_book`).
 """
 
 import csv
@@ -29,7 +29,6 @@ from pathlib import Path
 from statistics import median
 from typing import Any, Literal
 
-from tests.bench.tutor import marked_answers
 from tests.bench.tutor.books import Book, find_books, plain_words
 
 SAMPLE = Path(__file__).parents[2] / "tutor" / "evaluation" / "science"
@@ -126,14 +125,14 @@ def summarize_book(
 
 
 def measure(quick: bool, folder: Path = SAMPLE) -> Mapping[str, float]:
-    """Return the metrics of `summarize` for a course, or those of each question set and book."""
+    """Return the metrics of `summarize` for a course, or those of each book."""
     if (folder / "questions.csv").exists():
         return summarize(ask(folder))
-    metrics = marked_answers.measure(quick, folder)
+    metrics: dict[str, float] = {}
     for book in find_books(folder):
         with tempfile.TemporaryDirectory(prefix="lms-bench-") as scratch:
             book.write_course(Path(scratch))
             metrics |= summarize_book(book, ask(Path(scratch)))
     if not metrics:
-        raise SystemExit(f"{folder} has no questions.csv, and no question set or book that is known.")
+        raise SystemExit(f"{folder} has no questions.csv, and no book that is known.")
     return metrics
