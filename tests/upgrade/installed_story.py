@@ -8,6 +8,7 @@ import asyncio
 import sys
 from contextlib import closing
 from pathlib import Path
+from unittest.mock import patch
 
 import msgspec
 
@@ -37,9 +38,11 @@ class _ServiceStory(Story):
 
 
 async def play(folder: Path, name: str) -> GoldenSchool:
-    with closing(DemoSchool(folder, ())) as school:
-        service = _Service(name, folder / name, 0, 0, ())
-        school.nodes = (service,)
+    with (
+        closing(DemoSchool(folder, (name,))) as school,
+        closing(_Service(name, folder / name, 0, 0, ())) as service,
+        patch.object(school, "nodes", (service,)),
+    ):
         assert (await service.link.hello()).version == __version__
         story = _ServiceStory(await create_classroom(school, students=3), folder / "documents")
         await story.first_term()
